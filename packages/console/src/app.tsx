@@ -9,6 +9,7 @@ import { isLiveFeedDown } from "./gateway/event-stream.ts";
 import { isReachable } from "./gateway/request.ts";
 import { signInStatus, signOut, userGeneration } from "./gateway/sign-in.ts";
 import { LocksPage } from "./locks/locks-page.tsx";
+import { mayDiscardEdits } from "./navigation-guard.ts";
 import { NodePage } from "./node/node-page.tsx";
 import { ServicesPage } from "./recipes/services-page.tsx";
 import { currentRoute, linkTo, linkToNode, VIEWS, type View } from "./router.ts";
@@ -72,7 +73,7 @@ export function App() {
         )}
         <CurrentView key={userGeneration.value} />
       </div>
-      <DialogHost key={userGeneration.value} />
+      <DialogHost />
       <Notices />
     </>
   );
@@ -158,7 +159,12 @@ function Header() {
           <LogIn size={16} aria-hidden="true" /> Sign in
         </button>
       ) : (
-        <button type="button" class="subtle" title="Sign out" onClick={() => void attempt(signOut)}>
+        <button
+          type="button"
+          class="subtle"
+          title="Sign out"
+          onClick={() => mayDiscardEdits() && void attempt(signOut)}
+        >
           {user} <LogOut size={16} aria-hidden="true" />
         </button>
       )}

@@ -1,6 +1,7 @@
 /** Client-side routing. The current view and znode are kept in the URL fragment, so links and the Back button work. */
 import { signal } from "@preact/signals";
 import { pathProblem } from "@vivarium/core/protocol";
+import { guardNavigation } from "./navigation-guard.ts";
 
 export const VIEWS = ["nodes", "services", "search", "watch", "locks", "clients", "ensemble"] as const;
 export type View = (typeof VIEWS)[number];
@@ -30,8 +31,11 @@ function parseRoute(hash: string): Route {
 }
 
 export const currentRoute = signal(parseRoute(location.hash));
-addEventListener("hashchange", () => {
-  currentRoute.value = parseRoute(location.hash);
+guardNavigation({
+  leavesPage: () => JSON.stringify(parseRoute(location.hash)) !== JSON.stringify(currentRoute.peek()),
+  navigate() {
+    currentRoute.value = parseRoute(location.hash);
+  },
 });
 
 export const linkTo = ({ view, path = "" }: { view: View; path?: string }): string =>

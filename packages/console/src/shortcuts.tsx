@@ -18,9 +18,8 @@ const KEYS = {
 export function handleShortcut(event: KeyboardEvent): void {
   // Use the composed path, because the editor is inside a shadow root.
   const [target] = event.composedPath();
-  const isTyping =
-    target instanceof Element && target.closest("input, textarea, select, dialog, [contenteditable=true]");
-  if (isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
+  const isTyping = target instanceof Element && target.closest("input, textarea, select, [contenteditable=true]");
+  if (isTyping || document.querySelector("dialog") !== null || event.ctrlKey || event.metaKey || event.altKey) return;
   const element = document.querySelector<HTMLElement>(`[aria-keyshortcuts="${CSS.escape(event.key)}"]`);
   if (element === null) return;
   event.preventDefault();

@@ -21,6 +21,7 @@ import { startVivarium } from "../lib/vivarium.mjs";
 import { makeTokens } from "../sasl/tokens.mjs";
 import { connectionSteps } from "./connection-steps.mjs";
 import { dataSteps } from "./data-steps.mjs";
+import { dialogSteps } from "./dialog-steps.mjs";
 import { configureAdministrators, operatorSteps, superUser } from "./operator-steps.mjs";
 import { recipeSteps } from "./recipe-steps.mjs";
 import { steps } from "./steps.mjs";
@@ -102,9 +103,9 @@ async function runSteps(t, start, allSteps) {
 // Run against Apache only with --long. The page talks only to the gateway, which the `rest` suite already tests with
 // both servers.
 if (long && against.includes("apache")) {
-  test("the console against apache", (t) => runSteps(t, startApache, { ...steps, ...dataSteps, ...recipeSteps }));
+  test("the console against apache", (t) => runSteps(t, startApache, { ...steps, ...dataSteps, ...dialogSteps, ...recipeSteps }));
 }
 
-const slowSteps = { ...dataSteps, ...operatorSteps, ...recipeSteps, ...connectionSteps };
+const slowSteps = { ...dataSteps, ...dialogSteps, ...operatorSteps, ...recipeSteps, ...connectionSteps };
 
 test("the console against vivarium", (t) => runSteps(t, startVivarium, { ...steps, ...(includeSlow && slowSteps) }));

@@ -314,6 +314,7 @@ export const steps = {
     const childAcl = async () => (await (await fetch(`${gateway.base}/v1/acl/contested-tree/child`)).json()).acl;
     const before = await childAcl();
     await button(permissions, "Save").click();
+    await confirm(page, "Close");
     await permissions.getByText("read, admin").waitFor();
     assert.deepEqual(await childAcl(), before);
 
@@ -338,6 +339,7 @@ export const steps = {
   async "a sign-out or a change of user discards all drafts"({ page, gateway }) {
     await put(gateway, "/left-open", "old");
     await open(page, gateway, "/nodes/left-open");
+    page.on("dialog", (question) => question.accept());
     const endings = [
       () => page.getByTitle("Sign out").click(),
       async () => {
@@ -415,11 +417,8 @@ export const steps = {
 
   async "Cancel and a change of user stop a recursive save of the permissions"({ page, gateway }) {
     const interruptions = {
-      "/cancelled": () => button(region(page, "Permissions"), "Cancel").click(),
-      "/other-user": async () => {
-        await signIn(page, { User: "bob", Password: "pass" });
-        await page.getByTitle("Sign out").waitFor();
-      },
+      "/cancelled": () => button(page.getByRole("dialog"), "Cancel").click(),
+      "/other-user": () => page.request.post(`${gateway.base}/v1/sign-in`, { data: { user: "bob", password: "pass" } }),
     };
     for (const [path, interrupt] of Object.entries(interruptions)) {
       await put(gateway, `${path}/child`);
@@ -430,8 +429,10 @@ export const steps = {
       await Promise.all([page.waitForRequest(firstWrite), save.click()]);
       assert.ok(await save.isDisabled());
       await interrupt();
+      await page.getByText("Stopping").waitFor();
       release();
-      await page.getByText(`Stopped after 1 of 2 changes: Saving the permissions of ${path} was cancelled.`).waitFor();
+      await page.getByText(/Stopped after 1 of 2 changes: Cancelled.*Save again/s).waitFor();
+      await confirm(page, "Close");
       assert.deepEqual(await aclVersions(gateway, path, `${path}/child`), [0, 1]);
     }
   },

@@ -30,6 +30,8 @@ export function usePolled<T>(key: string, intervalMs: number, read: (signal: Abo
       if (document.visibilityState === "visible") {
         try {
           const value = await read(stop.signal);
+          // A late response must not replace the value for a newer key.
+          if (stop.signal.aborted) return;
           setPolled({ key, value });
         } catch (error) {
           if (wasAborted(error)) return;

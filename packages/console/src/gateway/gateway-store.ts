@@ -1,5 +1,7 @@
 import { type ACL, permsOf, permsText } from "@vivarium/core/protocol";
 import { type NodeStat, type TreeStore, toBase64, type Write } from "@vivarium/tree-sync";
+import { formatCount } from "../components/format.ts";
+import { showCount, type Task } from "../components/task.ts";
 import {
   type AclEntry,
   bytesOf,
@@ -15,14 +17,30 @@ import {
   readNode,
   writeAcl,
 } from "./nodes.ts";
-import { hasErrorCode, wasRefused } from "./request.ts";
+import { hasErrorCode, wasAborted, wasRefused } from "./request.ts";
 
-/** Gives the subtree copier access to the ensemble through the gateway. */
-export const gatewayStore: TreeStore = {
+/** Gives the subtree copier access to the ensemble through the gateway, for one {@link Task}. */
+export class GatewayStore implements TreeStore {
   // HTTP requests can overtake each other.
-  maxInFlight: 1,
-  async *list(root, recursive) {
-    const nodes = await listNodes(root, recursive);
+  readonly maxInFlight = 1;
+  readonly #task: Task;
+  readonly #defaultAcl: readonly AclEntry[] | undefined;
+  #hasWritten = false;
+  #isDeleting = false;
+
+  /** @param defaultAcl the ACL of the new znodes for which the copier has none, instead of the open ACL */
+  constructor(task: Task, defaultAcl?: readonly AclEntry[]) {
+    this.#task = task;
+    this.#defaultAcl = defaultAcl;
+  }
+
+  /** Whether any write may have taken effect. */
+  get hasWritten(): boolean {
+    return this.#hasWritten;
+  }
+
+  async *list(root: string, recursive: boolean): ReturnType<TreeStore["list"]> {
+    const nodes = await listNodes(root, recursive, this.#task);
     const names = new Map<string, string[]>([...nodes.keys()].map((path) => [path, []]));
     for (const path of nodes.keys()) if (path !== root) names.get(parentOf(path))?.push(nameOf(path));
     for (const [path, { stat, acl, isUnreadable, ...encoded }] of nodes) {
@@ -33,38 +51,69 @@ export const gatewayStore: TreeStore = {
         yield [path, { data: bytesOf(encoded), acl: acl.map(aclOf), stat, isEphemeral, childNames }];
       }
     }
-  },
-  stat: (path) => statUnless("NONODE", path),
-  commit: (writes) => multi(writes.map(operationOf)),
-  async setAcl(path, acl, aversion) {
-    const { etag } = await readAcl(path);
-    const stat = await statUnless("NOAUTH", path);
+  }
+
+  stat(path: string): Promise<NodeStat | undefined> {
+    return statUnless("NONODE", path, this.#task.signal);
+  }
+
+  async commit(writes: readonly Write[]): Promise<void> {
+    await this.#write(() => multi(writes.map((write) => operationOf(write, this.#defaultAcl))));
+    this.#isDeleting = writes.every(({ op }) => op === "delete");
+  }
+
+  async setAcl(path: string, acl: readonly ACL[], aversion: number): Promise<void> {
+    const { etag } = await readAcl(path, this.#task.signal);
+    const stat = await statUnless("NOAUTH", path, this.#task.signal);
     if (stat !== undefined && stat.aversion !== aversion) throw new Error(`Another client changed the ACL of ${path}.`);
-    await writeAcl(path, acl.map(entryOf), etag);
-  },
-  refusalOf(error) {
+    await this.#write(() => writeAcl(path, acl.map(entryOf), etag));
+  }
+
+  refusalOf(error: unknown): ReturnType<TreeStore["refusalOf"]> {
     if (hasErrorCode(error, "NONODE")) return "NONODE";
     if (hasErrorCode(error, "NOAUTH")) return "NOAUTH";
     return wasRefused(error) ? "other" : undefined;
-  },
-  describe: ({ message }) => message,
-};
+  }
 
-async function listNodes(root: string, recursive: boolean): Promise<Map<string, Child>> {
-  const { data, stat } = await readNode(root);
-  const { acl } = await readAcl(root);
+  describe(error: Error): string {
+    return wasAborted(error) ? "Cancelled." : error.message;
+  }
+
+  showProgress(done: number, _label: string, total: number): void {
+    if (done > 0) showCount(this.#task, this.#isDeleting ? "Deleting the original" : "Writing", { done, total });
+  }
+
+  /** Sends a write unless the task was cancelled. A write in flight is never aborted, so that its outcome is known. */
+  async #write(send: () => Promise<void>): Promise<void> {
+    this.#task.signal.throwIfAborted();
+    try {
+      await send();
+      this.#hasWritten = true;
+    } catch (error) {
+      this.#hasWritten ||= !wasRefused(error);
+      throw error;
+    }
+  }
+}
+
+async function listNodes(root: string, recursive: boolean, task: Task): Promise<Map<string, Child>> {
+  const { signal } = task;
+  task.showProgress(`Reading ${root}…`);
+  const { data, stat } = await readNode(root, signal);
+  const { acl } = await readAcl(root, signal);
   const nodes = new Map<string, Child>([[root, { name: "", stat, acl, ...encodeData(data) }]]);
   if (!recursive) return nodes;
-  for await (const page of listPages(root, { recursive, include: "acl" })) {
+  for await (const page of listPages(root, { recursive, include: "acl", signal })) {
     for (const child of page) nodes.set(childOf(root, child.name), child);
+    task.showProgress(`Reading ${root}: ${formatCount(nodes.size, "node")} so far`);
   }
   return nodes;
 }
 
 /** Returns the Stat of a node, or undefined if the read fails with this error code. */
-async function statUnless(code: string, path: string): Promise<NodeStat | undefined> {
+async function statUnless(code: string, path: string, signal: AbortSignal): Promise<NodeStat | undefined> {
   try {
-    return (await readNode(path)).stat;
+    return (await readNode(path, signal)).stat;
   } catch (error) {
     if (hasErrorCode(error, code)) return undefined;
     throw error;
@@ -81,15 +130,16 @@ const entryOf = ({ id, perms }: ACL): AclEntry => ({
 /** Always uses Base64, because JSON escapes can make text six times as long. */
 const dataOf = (data: Uint8Array | null) => (data === null ? {} : { base64: toBase64(data) });
 
-function operationOf(write: Write): Operation {
+function operationOf(write: Write, defaultAcl: readonly AclEntry[] | undefined): Operation {
   if (write.op === "delete") return write;
   if (write.op === "set") return { op: "set", path: write.path, version: write.version, ...dataOf(write.data) };
-  const { data, acl, lifetime } = write.entry;
+  const { data, lifetime } = write.entry;
+  const acl = write.entry.acl?.map(entryOf) ?? defaultAcl;
   return {
     op: "create",
     path: write.path,
     ...dataOf(data),
-    ...(acl && { acl: acl.map(entryOf) }),
+    ...(acl && { acl }),
     ...(lifetime === "container" ? { kind: lifetime } : lifetime),
   };
 }

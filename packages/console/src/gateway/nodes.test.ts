@@ -1,9 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { stubFetch } from "../testing/fixtures.ts";
+import { OPEN_ACL, stubFetch } from "../testing/fixtures.ts";
 import { bytesOf, createNode, deleteNode, encodeData, listNames, listPages } from "./nodes.ts";
 
-const newNode = { bytes: new Uint8Array(), kind: "persistent", ttlMs: undefined } as const;
+const newNode = {
+  bytes: new Uint8Array(),
+  kind: "persistent",
+  ttlMs: undefined,
+  acl: OPEN_ACL,
+  missingParents: [],
+} as const;
 
 test("null, empty, BOM-prefixed and large binary data round-trip through JSON", () => {
   const large = Uint8Array.from({ length: 300_000 }, (_, index) => index % 251);
@@ -12,19 +18,20 @@ test("null, empty, BOM-prefixed and large binary data round-trip through JSON", 
   }
 });
 
-test("creating a node encodes its name and never overwrites an existing node", async (t) => {
-  const requests = stubFetch(t, () => new Response());
-  await createNode("/a/b?#%", { ...newNode, isSequential: false });
+test("a node and its missing parents are created with their ACL in one request", async (t) => {
+  const results = [{ path: "/q" }, { path: "/q/é-0000000007" }];
+  const requests = stubFetch(t, () => Response.json({ results }));
+  const acl = [{ scheme: "auth", id: "", perms: "rc" }];
+  const path = await createNode("/q/é-", { ...newNode, acl, missingParents: ["/q"], isSequential: true });
+  assert.equal(path, "/q/é-0000000007");
+  const operations = [
+    { op: "create", path: "/q", acl },
+    { op: "create", path: "/q/é-", acl, base64: "", sequential: true },
+  ];
   assert.deepEqual(
-    requests.map(({ url, init }) => [init.method, url, init.headers]),
-    [["PUT", "/v1/nodes/a/b%3F%23%25?parents=true&kind=persistent", { "if-none-match": "*" }]],
+    requests.map(({ init }) => JSON.parse(String(init.body))),
+    [{ operations }],
   );
-});
-
-test("creating a sequential node returns the path that the server chose", async (t) => {
-  const requests = stubFetch(t, () => new Response(null, { headers: { location: "/v1/nodes/q/%C3%A9-0000000007" } }));
-  assert.equal(await createNode("/q/é-", { ...newNode, isSequential: true }), "/q/é-0000000007");
-  assert.match(requests[0]?.url ?? "", /^\/v1\/nodes\/q\?.*prefix=%C3%A9-$/);
 });
 
 test("a malformed path is refused before the browser can normalize it", async (t) => {

@@ -48,7 +48,14 @@ export function aclEntryOf(text: string): AclEntry {
 }
 
 export type Operation =
-  | ({ op: "create"; path: string; kind?: "container"; ttlMs?: number; acl?: readonly AclEntry[] } & EncodedData)
+  | ({
+      op: "create";
+      path: string;
+      kind?: "container";
+      ttlMs?: number;
+      sequential?: boolean;
+      acl?: readonly AclEntry[];
+    } & EncodedData)
   | ({ op: "set"; path: string; version?: number } & EncodedData)
   | { op: "delete"; path: string; version?: number };
 export type EncodedData = { text?: string; base64?: string };
@@ -94,23 +101,32 @@ export interface NewNode {
   readonly ttlMs: number | undefined;
   /** Whether the server appends a sequence number to the name. */
   readonly isSequential: boolean;
+  /** The ACL of the znode and of its missing parents. */
+  readonly acl: readonly AclEntry[];
+  /** The ancestors to create, parents first. */
+  readonly missingParents: readonly string[];
 }
 
-/** Creates a znode and any missing parents. Returns the created path. */
-export async function createNode(path: string, { bytes, kind, ttlMs, isSequential }: NewNode): Promise<string> {
-  const query = { parents: true, kind, ...(ttlMs === undefined ? {} : { ttlMs }) };
-  if (!isSequential) {
-    await request("PUT", endpointUrl("nodes", path), { bytes, query, headers: { "if-none-match": "*" } });
-    return path;
-  }
-  // The name may be empty, because the server appends the sequence number.
-  checkPath(`${path}0000000000`);
-  const response = await request("POST", endpointUrl("nodes", parentOf(path)), {
-    bytes,
-    query: { ...query, prefix: nameOf(path) },
-  });
-  // Only the name is taken from the header, because a proxy may rewrite the rest.
-  return childOf(parentOf(path), decodeURIComponent(nameOf(response.headers.get("location") ?? "")));
+/** Creates a znode and its missing parents in one transaction, so none exists without its ACL. Returns its path. */
+export async function createNode(path: string, node: NewNode): Promise<string> {
+  const { bytes, kind, ttlMs, isSequential, acl, missingParents } = node;
+  // The name of a sequential node may be empty, because the server appends the number.
+  checkPath(isSequential ? `${path}0000000000` : path);
+  const operations: Operation[] = [
+    ...missingParents.map((parent) => ({ op: "create" as const, path: parent, acl })),
+    {
+      op: "create",
+      path,
+      acl,
+      base64: toBase64(bytes),
+      sequential: isSequential,
+      ...(kind === "container" && { kind }),
+      ...(ttlMs !== undefined && { ttlMs }),
+    },
+  ];
+  const response = await request("POST", "/v1/multi", { json: { operations } });
+  const { results } = (await response.json()) as { results: { path: string }[] };
+  return results.at(-1)?.path ?? path;
 }
 
 export async function deleteNode(path: string, recursive: boolean): Promise<void> {
@@ -167,8 +183,8 @@ export async function multi(operations: readonly Operation[]): Promise<void> {
   await request("POST", "/v1/multi", { json: { operations } });
 }
 
-export async function readAcl(path: string): Promise<{ acl: AclEntry[]; etag: string }> {
-  const response = await request("GET", endpointUrl("acl", path));
+export async function readAcl(path: string, signal?: AbortSignal): Promise<{ acl: AclEntry[]; etag: string }> {
+  const response = await request("GET", endpointUrl("acl", path), { signal });
   const { acl } = (await response.json()) as { acl: AclEntry[] };
   return { acl, etag: response.headers.get("etag") ?? "*" };
 }

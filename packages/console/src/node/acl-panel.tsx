@@ -1,10 +1,13 @@
 import { Plus, X } from "lucide-preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { runInDialog } from "../components/dialog.tsx";
 import { Loading } from "../components/loading.tsx";
 import { attempt, notify } from "../components/notices.tsx";
+import type { Task } from "../components/task.ts";
 import { type AclEntry, readAcl, type Stat } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
+import { useNavigationGuard } from "../navigation-guard.ts";
 import { saveAcl } from "./subtree.ts";
 import { useRetry } from "./use-retry.ts";
 
@@ -40,26 +43,28 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
   const { user } = signInStatus.value;
   useEffect(() => void load(), [path, stat.aversion, user]);
   useRetry(saved, load);
+  const savedAcl = saved instanceof Error ? undefined : saved?.acl;
+  useNavigationGuard("edit", draft !== undefined && JSON.stringify(draft) !== JSON.stringify(savedAcl));
   if (saved === undefined) return <Loading>Loading permissions…</Loading>;
   if (hasErrorCode(saved, "NOAUTH"))
     return <AclFrame>Viewing the ACL requires the read or admin permission on this node.</AclFrame>;
   if (saved instanceof Error) return <AclFrame>{saved.message}</AclFrame>;
   const entries = draft ?? saved.acl;
-  const save = async () => {
+  const save = async (task?: Task) => {
     const countAtStart = discardCount.current;
     // An "auth" entry stands for the user who writes it.
     const isCancelled = () => discardCount.current !== countAtStart || signInStatus.peek().user !== user;
     setSaving(true);
-    const descendantCount = await attempt(() =>
-      saveAcl({ path, acl: entries, czxid: stat.czxid, etag: saved.etag, isRecursive, isCancelled }),
-    );
-    setSaving(false);
-    if (descendantCount !== undefined)
-      notify(
-        descendantCount === 0 ? "Permissions saved." : `Permissions saved, including ${descendantCount} descendants.`,
-      );
-    await load();
+    try {
+      const edit = { path, acl: entries, czxid: stat.czxid, etag: saved.etag, isRecursive, isCancelled };
+      const count = await saveAcl(edit, task);
+      notify(count === 0 ? "Permissions saved." : `Permissions saved, including ${count} descendants.`);
+    } finally {
+      void load().then(() => setSaving(false));
+    }
   };
+  const startSaving = () =>
+    isRecursive ? runInDialog(`Save the permissions below ${path}`, save) : void attempt(save);
   const change = (nth: number, entry: AclEntry | undefined) =>
     setDraft(entries.flatMap((old, at) => (at === nth ? (entry === undefined ? [] : [entry]) : [old])));
   return (
@@ -83,15 +88,10 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
               />{" "}
               Apply recursively
             </label>
-            <button type="button" onClick={discardDraft}>
+            <button type="button" disabled={isSaving} onClick={discardDraft}>
               Cancel
             </button>
-            <button
-              type="button"
-              class="primary"
-              disabled={isSaving || entries.length === 0}
-              onClick={() => void save()}
-            >
+            <button type="button" class="primary" disabled={isSaving || entries.length === 0} onClick={startSaving}>
               Save
             </button>
           </>
@@ -132,14 +132,19 @@ function AclFrame({ children }: { readonly children: string }) {
   );
 }
 
-function ShownEntry({ entry: { scheme, id, perms } }: { readonly entry: AclEntry }) {
+/** Spells out permission letters, such as "read, write". */
+export function permissionsText(perms: string): string {
   const granted = Object.entries(PERMISSIONS).flatMap(([letter, name]) => (perms.includes(letter) ? [name] : []));
+  return granted.length === 5 ? "all" : granted.join(", ") || "none";
+}
+
+function ShownEntry({ entry: { scheme, id, perms } }: { readonly entry: AclEntry }) {
   return (
     <>
       <span class="acl-id" title={id}>
         {`${scheme}:${id}`}
       </span>
-      <span class="acl-permissions">{granted.length === 5 ? "all" : granted.join(", ") || "none"}</span>
+      <span class="acl-permissions">{permissionsText(perms)}</span>
     </>
   );
 }

@@ -3,9 +3,11 @@ import { useEffect, useState } from "preact/hooks";
 import { Dialog } from "../components/dialog.tsx";
 import { formatCount } from "../components/format.ts";
 import { notify } from "../components/notices.tsx";
-import { childOf, createNode, deleteNode, parentOf } from "../gateway/nodes.ts";
+import type { Task } from "../components/task.ts";
+import { childOf, createNode, parentOf } from "../gateway/nodes.ts";
 import { goToNode } from "../router.ts";
-import { copySubtree, MAX_PREVIEW_NAMES, type SubtreeSummary, summarizeSubtree } from "./subtree.ts";
+import { NewAclField, OWN_ACL, useNewAcl } from "./new-acl.tsx";
+import { copySubtree, deleteSubtrees, MAX_PREVIEW_NAMES, type SubtreeSummary, summarizeSubtree } from "./subtree.ts";
 
 const KINDS = {
   persistent: "kept until it is deleted",
@@ -19,24 +21,34 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
   const [ttlMinutes, setTtlMinutes] = useState(60);
   const [isSequential, setSequential] = useState(false);
   const [data, setData] = useState("");
+  const newAcl = useNewAcl(childOf(parent, name));
+  const { ancestor, chosen } = newAcl;
   const submit = async () => {
+    if (ancestor === undefined || chosen === undefined) return;
     const path = await createNode(childOf(parent, name), {
       bytes: new TextEncoder().encode(data),
       kind: kind === "container" ? "container" : "persistent",
       ttlMs: kind === "ttl" ? ttlMinutes * 60_000 : undefined,
       isSequential: isSequential && kind !== "container",
+      acl: chosen.acl,
+      missingParents: ancestor.missingParents,
     });
     goToNode(path);
   };
   return (
-    <Dialog title="New node" action="Create" isReady={name !== "" || isSequential} onSubmit={submit}>
+    <Dialog
+      title="New node"
+      action="Create"
+      isReady={(name !== "" || isSequential) && chosen !== undefined}
+      onSubmit={submit}
+    >
       <label class="field">
         Name
         <span class="with-prefix">
           <code>{parent === "/" ? "/" : `${parent}/`}</code>
           <input value={name} onInput={({ currentTarget }) => setName(currentTarget.value)} />
         </span>
-        <small>Missing parent nodes are created.</small>
+        <small>Missing parent nodes are created with the same permissions.</small>
       </label>
       <label class="field">
         Data
@@ -72,6 +84,7 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
           </label>
         )}
       </fieldset>
+      <NewAclField legend="Permissions" {...newAcl} />
     </Dialog>
   );
 }
@@ -80,23 +93,33 @@ export function CopyDialog({ path }: { readonly path: string }) {
   const [to, setTo] = useState(path);
   const [moves, setMoves] = useState(false);
   const summary = useSubtreeSummary([path]);
-  const submit = async () => {
-    const count = await copySubtree({ from: path, to, moves });
+  const newAcl = useNewAcl(to);
+  const missingParents = newAcl.ancestor?.missingParents;
+  const needsAcl = missingParents?.length !== 0;
+  const isReady = to !== path && (!needsAcl || newAcl.chosen !== undefined);
+  const submit = async (task: Task) => {
+    // Another client may delete a parent after the check. It is then not recreated with the open ACL by default.
+    const count = await copySubtree({ from: path, to, moves, parentAcl: newAcl.chosen?.acl ?? OWN_ACL }, task);
     notify(`${moves ? "Moved" : "Copied"} ${formatCount(count, "node")}.`);
     goToNode(to);
   };
   return (
-    <Dialog title="Copy, move or rename" action={moves ? "Move" : "Copy"} isReady={to !== path} onSubmit={submit}>
+    <Dialog
+      title="Copy, move or rename"
+      action={moves ? "Move" : "Copy"}
+      isReady={isReady}
+      isStoppable
+      onSubmit={submit}
+    >
       <label class="field">
         To
         <input value={to} onInput={({ currentTarget }) => setTo(currentTarget.value)} />
       </label>
       <label>
-        <input type="checkbox" checked={moves} onChange={() => setMoves(!moves)} /> Delete the original afterwards
+        <input type="checkbox" checked={moves} onChange={() => setMoves(!moves)} /> Move: delete the original afterwards
       </label>
-      <p class="muted">
-        Missing parent nodes are created with the open ACL. Before a move, stop the clients that write to the subtree.
-      </p>
+      <p class="muted">The nodes keep their permissions. Before a move, stop the clients that write to the subtree.</p>
+      {needsAcl && <NewAclField legend={`Permissions of the new parent ${missingParents?.join(", ")}`} {...newAcl} />}
       <SubtreePreview summary={summary} />
     </Dialog>
   );
@@ -110,15 +133,21 @@ export function DeleteDialog({
   readonly onDeleted?: () => void;
 }) {
   const summary = useSubtreeSummary(paths);
-  const submit = async () => {
-    for (const path of paths) await deleteNode(path, true);
-    notify(`Deleted ${formatCount(summary?.count ?? paths.length, "node")}.`);
+  const submit = async (task: Task) => {
+    notify(`Deleted ${formatCount(await deleteSubtrees(paths, task), "node")}.`);
     onDeleted?.();
     if (paths.length === 1 && paths[0] !== undefined) goToNode(parentOf(paths[0]));
   };
   const target = paths.length === 1 ? paths[0] : formatCount(paths.length, "node");
   return (
-    <Dialog title={`Delete ${target}?`} action="Delete" isDangerous isReady={summary !== undefined} onSubmit={submit}>
+    <Dialog
+      title={`Delete ${target}?`}
+      action="Delete"
+      isDangerous
+      isReady={summary !== undefined}
+      isStoppable
+      onSubmit={submit}
+    >
       <SubtreePreview summary={summary} />
       <p class="muted">A deleted node can be restored only from its history, which requires an admin server.</p>
     </Dialog>

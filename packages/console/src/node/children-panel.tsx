@@ -1,16 +1,15 @@
-import { useState } from "preact/hooks";
-import { formatRelativeTime, formatSize } from "../components/format.ts";
+import { useMemo, useState } from "preact/hooks";
+import { formatCount, formatRelativeTime, formatSize } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
-import { childOf, listPages, type Stat } from "../gateway/nodes.ts";
+import { type Child, childOf, listNames, listPages, type Stat } from "../gateway/nodes.ts";
 import { linkToNode } from "../router.ts";
 
-/**
- * The maximum number of children for which the panel is shown. The tree lists the children regardless of their number.
- */
-export const MAX_CHILDREN = 1000;
+/** With more children than this, the panel reads only their names, and only while the user filters them. */
+const MAX_CHILDREN_WITH_STATS = 1000;
 const MAX_ROWS = 25;
 const POLL_INTERVAL_MS = 3000;
+const NAMES_POLL_INTERVAL_MS = 15_000;
 
 const ago = (ms: number): string => (ms === 0 ? "–" : formatRelativeTime(ms, Date.now()));
 const columns: readonly {
@@ -23,26 +22,53 @@ const columns: readonly {
   { title: "Modified", field: "mtime", text: ago },
 ];
 
-/** A table of a znode's children, sortable by size, creation time and modification time. */
-export function ChildrenPanel({ path }: { readonly path: string }) {
+/** The children of a znode, with a filter for their names. */
+export function ChildrenPanel({ path, count }: { readonly path: string; readonly count: number }) {
+  const [filter, setFilter] = useState("");
+  const hasStats = count <= MAX_CHILDREN_WITH_STATS;
+  return (
+    <section class="panel table children" aria-label="Children">
+      <header>
+        <input
+          type="search"
+          aria-label="Filter the children"
+          placeholder={`Filter ${formatCount(count, "child", "children")}`}
+          value={filter}
+          onInput={({ currentTarget }) => setFilter(currentTarget.value)}
+        />
+      </header>
+      {(hasStats || filter !== "") && <ChildrenTable path={path} filter={filter} hasStats={hasStats} />}
+    </section>
+  );
+}
+
+async function readChildren(path: string, hasStats: boolean, signal: AbortSignal): Promise<Child[]> {
+  if (!hasStats) return (await listNames(path)).names.sort().map((name) => ({ name }));
+  const pages = listPages(path, { recursive: false, include: "stat", limit: MAX_CHILDREN_WITH_STATS, signal });
+  return (await pages.next()).value ?? [];
+}
+
+interface ChildrenTableProps {
+  readonly path: string;
+  readonly filter: string;
+  readonly hasStats: boolean;
+}
+
+/** A table of the matching children. With their Stats, it is sortable by size, creation time and modification time. */
+function ChildrenTable({ path, filter, hasStats }: ChildrenTableProps) {
   const [order, setOrder] = useState<(typeof columns)[number]["field"]>();
-  const {
-    value: children = [],
-    problem,
-    isLoading,
-  } = usePolled(path, POLL_INTERVAL_MS, async (signal) => {
-    return (
-      (await listPages(path, { recursive: false, include: "stat", limit: MAX_CHILDREN, signal }).next()).value ?? []
-    );
-  });
+  const intervalMs = hasStats ? POLL_INTERVAL_MS : NAMES_POLL_INTERVAL_MS;
+  const { value, problem, isLoading } = usePolled(`${hasStats} ${path}`, intervalMs, (signal) =>
+    readChildren(path, hasStats, signal),
+  );
+  const children = useMemo(() => {
+    const wanted = filter.toLowerCase();
+    return value?.filter(({ name }) => name.toLowerCase().includes(wanted));
+  }, [value, filter]);
   if (isLoading) return <Loading>Loading children…</Loading>;
-  if (children.length === 0) {
-    return problem === undefined ? null : (
-      <section class="panel muted" aria-label="Children">
-        Cannot list the children: {problem}
-      </section>
-    );
-  }
+  if (children === undefined) return <p class="muted">Cannot list the children: {problem}</p>;
+  if (children.length === 0) return filter === "" ? null : <p class="muted">No name contains “{filter}”.</p>;
+  const shownColumns = hasStats ? columns : [];
   const sorted =
     order === undefined ? children : children.toSorted((a, b) => (b.stat?.[order] ?? 0) - (a.stat?.[order] ?? 0));
   const head = (title: string, field: typeof order) => (
@@ -57,36 +83,34 @@ export function ChildrenPanel({ path }: { readonly path: string }) {
     </th>
   );
   return (
-    <section class="panel table" aria-label="Children">
-      <table>
-        <thead>
-          <tr>
-            {head("Children", undefined)}
-            {columns.map(({ title, field }) => head(title, field))}
+    <table>
+      <thead>
+        <tr>
+          {head("Children", undefined)}
+          {shownColumns.map(({ title, field }) => head(title, field))}
+        </tr>
+      </thead>
+      <tbody>
+        {sorted.slice(0, MAX_ROWS).map(({ name, stat }) => (
+          <tr key={name}>
+            <td class="stretch">
+              <a href={linkToNode(childOf(path, name))}>{name}</a>
+            </td>
+            {shownColumns.map(({ field, text }) => (
+              <td key={field} class="number muted">
+                {stat === undefined ? "–" : text(stat[field])}
+              </td>
+            ))}
           </tr>
-        </thead>
-        <tbody>
-          {sorted.slice(0, MAX_ROWS).map(({ name, stat }) => (
-            <tr key={name}>
-              <td class="stretch">
-                <a href={linkToNode(childOf(path, name))}>{name}</a>
-              </td>
-              {columns.map(({ field, text }) => (
-                <td key={field} class="number muted">
-                  {stat === undefined ? "–" : text(stat[field])}
-                </td>
-              ))}
-            </tr>
-          ))}
-          {sorted.length > MAX_ROWS && (
-            <tr>
-              <td class="muted" colSpan={4}>
-                and {sorted.length - MAX_ROWS} more
-              </td>
-            </tr>
-          )}
-        </tbody>
-      </table>
-    </section>
+        ))}
+        {sorted.length > MAX_ROWS && (
+          <tr>
+            <td class="muted" colSpan={shownColumns.length + 1}>
+              and {(sorted.length - MAX_ROWS).toLocaleString("en")} more
+            </td>
+          </tr>
+        )}
+      </tbody>
+    </table>
   );
 }

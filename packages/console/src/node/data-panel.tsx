@@ -5,6 +5,7 @@ import { attempt, notify } from "../components/notices.tsx";
 import { type Node, nameOf, writeNode } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
+import { useNavigationGuard } from "../navigation-guard.ts";
 import {
   detectFormat,
   FORMATS,
@@ -12,6 +13,7 @@ import {
   findSyntaxError,
   formatNames,
   fromText,
+  hasFixedRows,
   isSecret,
   isText,
   prettyPrint,
@@ -31,7 +33,7 @@ interface Draft {
 }
 
 /** Returns the format last chosen for this znode if it can still represent the data, otherwise the detected format. */
-function useFormat(path: string, data: Uint8Array): [Format, (format: Format) => void] {
+function useFormat(path: string, data: Uint8Array): [Format, (format: Format) => void, chosen: string | null] {
   const key = `vivarium.form ${path}`;
   const [savedFormat, setSavedFormat] = useState(() => localStorage.getItem(key));
   const format = useMemo(
@@ -42,7 +44,7 @@ function useFormat(path: string, data: Uint8Array): [Format, (format: Format) =>
     localStorage.setItem(key, next);
     setSavedFormat(next);
   };
-  return [format, choose];
+  return [format, choose, savedFormat];
 }
 
 const formatsFor = (data: Uint8Array): readonly Format[] => (isText(data) ? FORMATS : ["hex", "base64"]);
@@ -68,19 +70,24 @@ function useSyntaxError(draft: Draft | undefined): string | undefined {
  */
 export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonly onSaved: () => void }) {
   const { bytes: data, envelopes } = node.payload;
-  const [preferredFormat, setFormat] = useFormat(node.path, data);
+  const [preferredFormat, setFormat, chosenFormat] = useFormat(node.path, data);
   const [draft, setDraft] = useState<Draft>();
   const [showsDiff, setShowsDiff] = useState(false);
+  const [isSaving, setSaving] = useState(false);
   const format = draft?.format ?? preferredFormat;
   const savedText = useMemo(() => toText(data, format), [data, format]);
   // Only the view is pretty-printed. Editing starts from the stored text, so saving keeps its whitespace.
   const shownText = useMemo(() => prettyPrint(savedText, format) ?? savedText, [savedText, format]);
   const isStale = draft !== undefined && draft.from.etag !== node.etag;
   const problem = useSyntaxError(draft);
+  // Text can resemble a format by chance, so a detected format only warns. Invalid hex has no bytes to save.
+  const isStrict = format === chosenFormat || hasFixedRows(format);
+  useNavigationGuard("edit", draft !== undefined && draft.text !== savedText);
   const failure = envelopes.find((envelope) => envelope.failure)?.failure;
 
   const save = async () => {
-    if (draft === undefined || (await findSyntaxError(draft.text, format)) !== undefined) return;
+    if (draft === undefined || (isStrict && (await findSyntaxError(draft.text, format)) !== undefined)) return;
+    setSaving(true);
     try {
       const bytes = fromText(draft.text, format);
       await writeNode(node.path, await wrapPayload({ bytes, envelopes }), draft.from.etag);
@@ -91,6 +98,7 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
       if (hasErrorCode(error, "BADVERSION")) setShowsDiff(true);
       else notify((error as Error).message, true);
     }
+    setSaving(false);
     onSaved();
   };
   const replaceDraftText = (old: Draft, text: string) => setDraft({ ...old, text, revision: old.revision + 1 });
@@ -135,13 +143,13 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
             <button type="button" class="subtle" aria-pressed={showsDiff} onClick={() => setShowsDiff(!showsDiff)}>
               Compare
             </button>
-            <button type="button" onClick={() => setDraft(undefined)}>
+            <button type="button" disabled={isSaving} onClick={() => setDraft(undefined)}>
               Cancel
             </button>
             <button
               type="button"
               class="primary"
-              disabled={problem !== undefined || isStale}
+              disabled={(isStrict && problem !== undefined) || isStale || isSaving}
               onClick={() => void save()}
             >
               Save
@@ -151,8 +159,8 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
       </header>
       {isStale && <Conflict node={node} draft={draft} onDraft={setDraft} onCompare={() => setShowsDiff(true)} />}
       {problem !== undefined && (
-        <p class="problem" role="status">
-          {problem}
+        <p class={isStrict ? "problem" : "conflict"} role="status">
+          {isStrict ? problem : `This is not valid ${formatNames[format]}, but you can save it as it is. ${problem}`}
         </p>
       )}
       <SecretGuard

@@ -9,7 +9,7 @@ import { RecipePanel } from "../recipes/recipe-panel.tsx";
 import { linkToNode } from "../router.ts";
 import { AclPanel } from "./acl-panel.tsx";
 import { CopyDialog, CreateDialog, DeleteDialog } from "./change-dialogs.tsx";
-import { ChildrenPanel, MAX_CHILDREN } from "./children-panel.tsx";
+import { ChildrenPanel } from "./children-panel.tsx";
 import { DataPanel } from "./data-panel.tsx";
 import { DetailsPanel } from "./details-panel.tsx";
 import { HistoryPanel } from "./history-panel.tsx";
@@ -55,7 +55,7 @@ export function NodePage({ path }: { readonly path: string }) {
           <div class="side">
             <DataPanel node={node} onSaved={load} />
             {showsHistory && <HistoryPanel path={path} node={node} onRestored={load} />}
-            {node.stat.numChildren > 0 && node.stat.numChildren <= MAX_CHILDREN && <ChildrenPanel path={path} />}
+            {node.stat.numChildren > 0 && <ChildrenPanel path={path} count={node.stat.numChildren} />}
           </div>
           <div class="side">
             <DetailsPanel stat={node.stat} />
@@ -103,7 +103,7 @@ function Actions({ path, exists, onReload }: ActionsProps) {
       changes: true,
     },
     { name: "Import", icon: Upload, run: () => openDialog(<ImportDialog path={path} />), changes: true },
-    { name: "Export", icon: Download, run: () => void exportSubtree(path), changes: false },
+    { name: "Export", icon: Download, run: () => exportSubtree(path), changes: false },
     { name: "Reload", icon: RefreshCw, run: onReload, changes: false },
   ];
   const availableActions = actions.filter(
@@ -125,6 +125,8 @@ function Actions({ path, exists, onReload }: ActionsProps) {
           onClick={run}
         >
           <Icon size={16} />
+          {/* No icon suggests a move. */}
+          {name === "Copy or move" && name}
         </button>
       ))}
     </div>

@@ -1,8 +1,22 @@
 /** Operations on subtrees. */
+import { type BatchLimits, batches } from "@vivarium/core/base";
+import { isSpecialPath } from "@vivarium/core/protocol";
 import { applyChanges, type Change, collectTree, copyTree, type LiveTree, moveTree } from "@vivarium/tree-sync";
-import { gatewayStore } from "../gateway/gateway-store.ts";
-import { type AclEntry, childOf, listPages, readAcl, readNode, type Stat, writeAcl } from "../gateway/nodes.ts";
-import { hasErrorCode } from "../gateway/request.ts";
+import { formatCount } from "../components/format.ts";
+import { showCount, type Task } from "../components/task.ts";
+import { GatewayStore } from "../gateway/gateway-store.ts";
+import {
+  type AclEntry,
+  childOf,
+  deleteNode,
+  listPages,
+  multi,
+  readAcl,
+  readNode,
+  type Stat,
+  writeAcl,
+} from "../gateway/nodes.ts";
+import { hasErrorCode, wasAborted, wasRefused } from "../gateway/request.ts";
 
 /** The number of znodes in a subtree, and the first few names. */
 export interface SubtreeSummary {
@@ -27,23 +41,100 @@ export async function summarizeSubtree(path: string, signal: AbortSignal): Promi
   return { count, first, isComplete };
 }
 
-export const readSubtree = (path: string): Promise<LiveTree> => collectTree(gatewayStore, path);
+export const readSubtree = (path: string, task: Task): Promise<LiveTree> => collectTree(new GatewayStore(task), path);
+
+/** Throws an error of the copier. Its advice on how to finish does not apply to a task that stopped before any write. */
+function rethrow(error: unknown, store: GatewayStore, { signal }: Task): never {
+  throw signal.aborted && !store.hasWritten ? signal.reason : error;
+}
+
+export interface Copy {
+  readonly from: string;
+  readonly to: string;
+  readonly moves: boolean;
+  /** The ACL for the missing parents of `to`. */
+  readonly parentAcl: readonly AclEntry[];
+}
 
 /** Copies or moves a subtree, and returns the number of its znodes. */
-export function copySubtree({ from, to, moves }: { from: string; to: string; moves: boolean }): Promise<number> {
-  return moves ? moveTree(gatewayStore, { from, to }) : copyTree(gatewayStore, { from, to });
+export function copySubtree({ from, to, moves, parentAcl }: Copy, task: Task): Promise<number> {
+  const store = new GatewayStore(task, parentAcl);
+  return (moves ? moveTree : copyTree)(store, { from, to }).catch((error) => rethrow(error, store, task));
 }
 
 /** Applies the changes of an import. */
-export const writeAll = (changes: readonly Change[]): Promise<void> =>
-  applyChanges(gatewayStore, changes, { advice: "Import the file again to apply the remaining changes." });
+export function writeAll(changes: readonly Change[], task: Task): Promise<void> {
+  const store = new GatewayStore(task);
+  const advice = "Import the file again to apply the remaining changes.";
+  return applyChanges(store, changes, { advice }).catch((error) => rethrow(error, store, task));
+}
+
+/** Size limits for one multi, which blocks the server while it is applied. */
+const DELETE_LIMITS: BatchLimits<string> = { maxItems: 500, maxBytes: 256 * 1024, bytesOf: (path) => path.length };
+
+/** Lists the znodes of subtrees, children first. */
+async function listForDeletion(roots: readonly string[], task: Task): Promise<string[]> {
+  const paths: string[] = [];
+  for (const root of roots) {
+    paths.push(root);
+    // The gateway decides what happens to the server's own znodes.
+    if (isSpecialPath(root)) continue;
+    try {
+      const pages = listPages(root, { recursive: true, include: "names", limit: 10_000, signal: task.signal });
+      for await (const page of pages) {
+        for (const { name } of page) paths.push(childOf(root, name));
+        task.showProgress(`Reading ${root}: ${formatCount(paths.length, "node")} so far`);
+      }
+    } catch (error) {
+      // Deleting a znode without children does not require the read permission.
+      if (!hasErrorCode(error, "NONODE", "NOAUTH")) throw error;
+    }
+  }
+  return paths.reverse();
+}
+
+/**
+ * Deletes subtrees, and returns the number of their znodes. It sends batches, because the gateway's recursive delete
+ * reports no progress.
+ */
+export async function deleteSubtrees(roots: readonly string[], task: Task): Promise<number> {
+  const paths = await listForDeletion(roots, task);
+  let done = 0;
+  const deleteBatch = async (batch: readonly string[]): Promise<void> => {
+    task.signal.throwIfAborted();
+    showCount(task, "Deleting", { done, total: paths.length });
+    try {
+      if (batch.length > 1) await multi(batch.map((path) => ({ op: "delete", path })));
+      else for (const path of batch) await deleteNode(path, true);
+      done += batch.length;
+    } catch (error) {
+      if (batch.length === 1 || !wasRefused(error)) throw error;
+      // Other clients may have created or deleted znodes since the listing. A recursive delete of one znode allows both.
+      const half = Math.ceil(batch.length / 2);
+      await deleteBatch(batch.slice(0, half));
+      await deleteBatch(batch.slice(half));
+    }
+  };
+  try {
+    for (const batch of batches(paths, DELETE_LIMITS)) await deleteBatch(batch);
+  } catch (error) {
+    if (done === 0) throw error;
+    const count = `${wasAborted(error) ? "" : "At least "}${done.toLocaleString("en")} of ${formatCount(paths.length, "node")}`;
+    throw new Error(`${(error as Error).message}\n${count} were deleted. Delete again to remove the rest.`);
+  }
+  return done;
+}
 
 /** The server replaces password hashes with "x" for clients without the admin permission. */
-const isMasked = ({ scheme, id }: AclEntry): boolean => scheme === "digest" && id.endsWith(":x");
+export const isMasked = ({ scheme, id }: AclEntry): boolean => scheme === "digest" && id.endsWith(":x");
 
 /** Adds the number of changes that were applied before an error, if any were. */
 const withProgress = (error: Error, writtenCount: number, total: number): Error =>
-  writtenCount === 0 ? error : new Error(`Stopped after ${writtenCount} of ${total} changes: ${error.message}`);
+  writtenCount === 0
+    ? error
+    : new Error(
+        `Stopped after ${writtenCount} of ${total} changes: ${error.message}\nDescendants are changed first, so some of them have the new permissions. Save again to change the rest.`,
+      );
 
 export interface AclEdit {
   readonly path: string;
@@ -61,18 +152,24 @@ export interface AclEdit {
  * through the parent. This is not atomic, since a multi cannot set ACLs.
  * @returns the number of descendants that were changed
  */
-export async function saveAcl({ path, acl, czxid, etag, isRecursive, isCancelled }: AclEdit): Promise<number> {
+export async function saveAcl(edit: AclEdit, task?: Task): Promise<number> {
+  const { path, acl, czxid, etag, isRecursive, isCancelled } = edit;
   if (acl.some(isMasked))
     throw new Error("Nothing was saved: a password hash is masked. Sign in as an administrator of this node.");
   const paths = [path];
   if (isRecursive) {
-    for await (const page of listPages(path, { recursive: true, include: "names" })) {
+    for await (const page of listPages(path, {
+      recursive: true,
+      include: "names",
+      ...(task && { signal: task.signal }),
+    })) {
       const unreadable = page.find(({ isUnreadable }) => isUnreadable);
       if (unreadable !== undefined)
         throw new Error(
           `Nothing was saved: you need the read permission on ${childOf(path, unreadable.name)} to list its children.`,
         );
       paths.push(...page.map(({ name }) => childOf(path, name)));
+      task?.showProgress(`Reading ${path}: ${formatCount(paths.length, "node")} so far`);
     }
   }
   // This znode is written last, so the version check of that write comes too late for its descendants.
@@ -82,6 +179,8 @@ export async function saveAcl({ path, acl, czxid, etag, isRecursive, isCancelled
   let writtenCount = 0;
   for (const target of paths.toReversed()) {
     try {
+      task?.signal.throwIfAborted();
+      if (task !== undefined) showCount(task, "Saving", { done: writtenCount, total: paths.length });
       if (isCancelled()) throw new Error(`Saving the permissions of ${path} was cancelled.`);
       await writeAcl(target, acl, target === path ? etag : undefined);
       writtenCount++;

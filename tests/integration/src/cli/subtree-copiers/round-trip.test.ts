@@ -10,7 +10,7 @@ import type { NodeEntry } from "@vivarium/server/internal/data-files";
 import fc from "fast-check";
 import * as consoleFiles from "../../../../../packages/console/dist/node/export-format.js";
 import { copySubtree, readSubtree, writeAll } from "../../../../../packages/console/dist/node/subtree.js";
-import { type Fixture, withFixture } from "./copier-fixture.ts";
+import { consoleCopy, consoleTask, type Fixture, withFixture } from "./copier-fixture.ts";
 import { shell, vivarium } from "./run-copier.ts";
 
 interface Tree {
@@ -103,9 +103,9 @@ async function importInConsole(file: string, to: string): Promise<void> {
   const { creates, updates } = consoleFiles.planImport(
     to,
     JSON.parse(await readFile(file, "utf8")),
-    await readSubtree(to),
+    await readSubtree(to, consoleTask),
   );
-  await writeAll([...creates, ...updates]);
+  await writeAll([...creates, ...updates], consoleTask);
 }
 
 interface Copier {
@@ -138,14 +138,18 @@ const COPIERS: Record<string, Copier> = {
       await shell(fixture, "cp", "-R", url, to);
     },
   },
-  "console copy": { losesTypes: true, copy: (_, from, to) => copySubtree({ from, to, moves: false }) },
-  "console move": { losesTypes: true, moves: true, copy: (_, from, to) => copySubtree({ from, to, moves: true }) },
+  "console copy": { losesTypes: true, copy: (_, from, to) => copySubtree({ ...consoleCopy, from, to }, consoleTask) },
+  "console move": {
+    losesTypes: true,
+    moves: true,
+    copy: (_, from, to) => copySubtree({ ...consoleCopy, from, to, moves: true }, consoleTask),
+  },
   "console import": throughExport("console", "json"),
   "console export": {
     losesTypes: true,
     async copy(fixture, from, to) {
       const file = fileFor(fixture, from, "json");
-      await writeFile(file, (await consoleFiles.exportOf(await readSubtree(from))).chunks);
+      await writeFile(file, (await consoleFiles.exportOf(await readSubtree(from, consoleTask))).chunks);
       await shell(fixture, "import", file, "-u", to);
     },
   },

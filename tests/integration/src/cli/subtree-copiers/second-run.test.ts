@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { acl, OPEN_ACL_UNSAFE, type ZooKeeper } from "@vivarium/client";
 import { planImport } from "../../../../../packages/console/dist/node/export-format.js";
 import { copySubtree, readSubtree, writeAll } from "../../../../../packages/console/dist/node/subtree.js";
-import { type Fixture, withFixture } from "./copier-fixture.ts";
+import { consoleCopy, consoleTask, type Fixture, withFixture } from "./copier-fixture.ts";
 import { interruptible, shell, vivarium } from "./run-copier.ts";
 
 /** Forbids creates, so a copy needs a temporary ACL. DELETE lets the test remove the nodes. */
@@ -63,10 +63,15 @@ const COPIERS: Record<string, (fixture: Fixture, sources: Sources) => Promise<un
   import: (fixture, { file }) => shell(fixture, "import", file, "-u", "/to"),
   "import --conflict skip": (fixture, { file }) => shell(fixture, "import", file, "-u", "/to", "-c", "skip"),
   "console import without overwriting": async (_, { file }) =>
-    writeAll(planImport("/to", JSON.parse(await readFile(file, "utf8")), await readSubtree("/to")).creates),
+    writeAll(
+      planImport("/to", JSON.parse(await readFile(file, "utf8")), await readSubtree("/to", consoleTask)).creates,
+      consoleTask,
+    ),
   "console copy": () =>
     // This is the result if only the last response was lost.
-    copySubtree({ from: "/from", to: "/to", moves: false }).catch((error) => assert.match(error.message, /exists/)),
+    copySubtree({ ...consoleCopy, from: "/from", to: "/to" }, consoleTask).catch((error) =>
+      assert.match(error.message, /exists/),
+    ),
 };
 
 for (const [name, copy] of Object.entries(COPIERS)) {
