@@ -169,8 +169,11 @@ export const dialogSteps = {
   async "every way to leave an unsaved edit asks first"({ page, gateway }) {
     await put(gateway, "/notes/draft", "old");
     await put(gateway, "/notes/neighbor");
-    for (const path of ["/notes", "/notes/draft", "/notes/neighbor"]) await open(page, gateway, `/nodes${path}`);
-    await page.goBack();
+    for (const path of ["/notes", "/notes/draft", "/notes/neighbor"]) {
+      await open(page, gateway, `/nodes${path}`);
+      await page.getByRole("heading", { name: path, exact: true }).waitFor();
+    }
+    await page.evaluate(() => history.back());
     await page.getByText("old", { exact: true }).waitFor();
     await signIn(page, { User: "anna", Password: "pass" });
     await page.getByRole("link", { name: "draft", exact: true }).click();

@@ -54,6 +54,7 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
         Data
         <textarea rows={5} value={data} onInput={({ currentTarget }) => setData(currentTarget.value)} />
       </label>
+      <NewAclField legend="Permissions" {...newAcl} />
       <fieldset>
         <legend>Type</legend>
         {Object.entries(KINDS).map(([kindName, meaning]) => (
@@ -84,7 +85,6 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
           </label>
         )}
       </fieldset>
-      <NewAclField legend="Permissions" {...newAcl} />
     </Dialog>
   );
 }
