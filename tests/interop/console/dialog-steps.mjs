@@ -49,7 +49,8 @@ async function interruptMulti(page, { text, start, interrupt }) {
 }
 
 /** Whether the page would make the browser ask before it closes the tab. */
-const asksBeforeUnload = (page) => page.evaluate(() => !dispatchEvent(new Event("beforeunload", { cancelable: true })));
+const asksBeforeUnload = (page) =>
+  page.evaluate(() => !globalThis.dispatchEvent(new Event("beforeunload", { cancelable: true })));
 
 async function fillMove(page, to) {
   await page.getByText("Copy or move", { exact: true }).click();
@@ -173,13 +174,13 @@ export const dialogSteps = {
       await open(page, gateway, `/nodes${path}`);
       await page.getByRole("heading", { name: path, exact: true }).waitFor();
     }
-    await page.evaluate(() => history.back());
+    await page.evaluate(() => globalThis.history.back());
     await page.getByText("old", { exact: true }).waitFor();
     await signIn(page, { User: "anna", Password: "pass" });
     await page.getByRole("link", { name: "draft", exact: true }).click();
     const routes = [
-      () => page.evaluate(() => history.forward()),
-      () => page.evaluate(() => history.back()),
+      () => page.evaluate(() => globalThis.history.forward()),
+      () => page.evaluate(() => globalThis.history.back()),
       () => row(page, "neighbor").click(),
       () => page.getByRole("link", { name: "Locks", exact: true }).click(),
       () => page.getByRole("tree").press("2"),
@@ -195,7 +196,7 @@ export const dialogSteps = {
       Promise.all([page.waitForEvent("dialog").then((asked) => asked[reply]()), leave()]);
     const refuse = async (leave) => {
       await answer(leave, "dismiss");
-      await page.waitForFunction(() => location.hash === "#/nodes/notes/draft");
+      await page.waitForFunction(() => globalThis.location.hash === "#/nodes/notes/draft");
     };
     await edit(page);
     assert.equal(await asksBeforeUnload(page), false, "nothing has been typed yet");
