@@ -103,7 +103,8 @@ async function runSteps(t, start, allSteps) {
 // Run against Apache only with --long. The page talks only to the gateway, which the `rest` suite already tests with
 // both servers.
 if (long && against.includes("apache")) {
-  test("the console against apache", (t) => runSteps(t, startApache, { ...steps, ...dataSteps, ...dialogSteps, ...recipeSteps }));
+  test("the console against apache", (t) =>
+    runSteps(t, startApache, { ...steps, ...dataSteps, ...dialogSteps, ...recipeSteps }));
 }
 
 const slowSteps = { ...dataSteps, ...dialogSteps, ...operatorSteps, ...recipeSteps, ...connectionSteps };
