@@ -41,7 +41,7 @@ async function startWorker(zk, index) {
 async function fillQueue(workers) {
   const queueOf = (index, options = {}) =>
     new Queue(workers[index], "/shop/queues/mail", { codec: json(), holder: `worker-${index + 1}`, ...options });
-  const names = ["ada", "grace", "edsger", "barbara", "leslie", "donald"];
+  const names = ["ada", "grace", "alan", "barbara", "leslie", "donald"];
   for (let order = 101; order <= 128; order++) {
     const mail = { to: `${names[order % names.length]}@example.org`, template: "receipt" };
     await queueOf(0).put(mail, { id: `order-${order}` });

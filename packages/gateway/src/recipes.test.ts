@@ -131,6 +131,22 @@ test("a service is shown with its instances, also beside a node that is not one"
   assert.equal(instances[1]?.data?.text, '{"zone":"a"}');
 });
 
+const NESTED = "[".repeat(20_000) + "]".repeat(20_000);
+for (const [place, fields] of [
+  ["a class name", `"id":"deep","payload":[${NESTED},1]`],
+  ["a payload", `"id":"deep","payload":${NESTED}`],
+  ["a port", `"id":"deep","port":${NESTED}`],
+]) {
+  test(`deeply nested JSON as ${place} does not hide the other instances`, async (t) => {
+    const fixture = await startGateway(t);
+    const zk = await fixture.server.connect();
+    await zk.create("/s/api/deep", `{"name":"api",${fields}}`, { makeParents: true });
+    await new ServiceDiscovery(zk, "/s", { onError: ignore }).register({ name: "api" });
+    assert.equal((await viewOf(fixture, "/s/api")).instances.length, 2);
+    assert.equal((await fixture.send("GET", "/v1/services/")).status, 200);
+  });
+}
+
 test("services are found at any depth, and one without instances only beside another", async (t) => {
   const { send, server } = await startGateway(t);
   const zk = await server.connect();
@@ -182,7 +198,7 @@ const queues: readonly [title: string, deadPath: string, open: Open][] = [
   [
     "a queue with ids",
     "/q-dead",
-    (zk, options) => withPut(new Queue(zk, "/q", options), (q, value) => q.put(value, { id: "17" })),
+    (zk, options) => withPut(new Queue(zk, "/q", options), (q, value) => q.put(value, { id: "98765432101" })),
   ],
   [
     "a queue in kazoo's format",
@@ -265,6 +281,32 @@ for (const [title, header] of [
     assert.deepEqual(server.dump(), before);
   });
 }
+
+test("a retry creates no shard, because the size and the ACL of shards are unknown", async (t) => {
+  const { send, server } = await startGateway(t);
+  const zk = await server.connect();
+  const queue = new ShardedQueue(zk, "/q", { ...OPTIONS, maxAttempts: 1, shardItems: 10_000 });
+  await queue.put("dead");
+  await (await queue.take()).fail(new Error("broken"));
+  for (let batch = 0; batch < 5; batch++) {
+    const transaction = zk.multi();
+    for (let count = 0; count < 1000; count++)
+      transaction.create("/q/shard-0000000000/entries/entry-100-", "x", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+    await transaction.commit();
+  }
+  assert.equal((await send("POST", "/v1/redrive/q?name=dead-0000000000")).status, 204);
+  assert.equal(await zk.exists("/q/shard-0000000001"), null);
+});
+
+test("an emptied queue is shown although its consumers have markers", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  const queue = new Queue(zk, "/q", OPTIONS);
+  await queue.put("done");
+  await (await queue.take()).done();
+  for (const count of [1, 2, 3]) await zk.create(`/q-locks/_vivarium-${String(count).repeat(32)}.journal`);
+  assert.equal((await viewOf(fixture, "/q")).waiting.total, 0);
+});
 
 test("a view shows only what the caller may read, and a retry needs the caller's own permissions", async (t) => {
   const fixture = await startGateway(t);

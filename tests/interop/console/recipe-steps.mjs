@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createSampleData } from "../../../examples/sample-data.mjs";
 import { CreateMode, text } from "../../../packages/client/dist/index.js";
-import { LeaderLatch, LeaderSelector, Queue } from "../../../packages/recipes/dist/index.js";
+import { LeaderLatch, LeaderSelector, Queue, Semaphore } from "../../../packages/recipes/dist/index.js";
 import { recipePartners } from "../clients.mjs";
 import { Partner } from "../recipes/partner.mjs";
 import { assertAccessible, button, confirm, open, region } from "./helpers.mjs";
@@ -124,8 +124,8 @@ export const recipeSteps = {
     await region(page, "Queue").getByText("and 49,990 more").waitFor();
   },
 
-  async "the recipes of Curator are shown too"({ page, gateway, connectClient, ...context }) {
-    const curator = await startCurator(context);
+  async "the recipes of Curator are shown too"({ page, gateway, connectClient, server, after }) {
+    const curator = await startCurator({ server, after });
     await curator.take("service", "/curator/services");
     await open(page, gateway, "/services/curator");
     await page.getByRole("link", { name: "api 1 instance" }).click();
@@ -145,6 +145,12 @@ export const recipeSteps = {
     await rowWith(region(page, "Lock"), "holder");
     new LeaderSelector(await connectClient(), "/curator/selector", { holder: "ours" }).campaign().catch(() => {});
     await rowWith(region(page, "Election"), "candidate 1", "ours");
+
+    // Curator's semaphore stores no limit.
+    await curator.take("semaphore", "/curator/pool");
+    new Semaphore(await connectClient(), "/curator/pool", { limit: 1, holder: "ours" }).acquire().catch(() => {});
+    await open(page, gateway, "/nodes/curator/pool/leases");
+    await rowWith(region(page, "Semaphore"), /wait/, "ours");
 
     for (const kind of ["plain", "ids", "priority", "delay"]) {
       await curator.put(kind, `/curator/${kind}`, `from-${kind}`);

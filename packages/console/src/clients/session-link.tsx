@@ -1,5 +1,5 @@
 import { type ComponentChildren, createContext } from "preact";
-import { useContext } from "preact/hooks";
+import { useContext, useRef } from "preact/hooks";
 import { usePolled } from "../components/use-polled.ts";
 import { request } from "../gateway/request.ts";
 import { linkToSession } from "../router.ts";
@@ -19,12 +19,22 @@ export function WithAddresses({
   readonly sessions: readonly (string | null | undefined)[];
   readonly children: ComponentChildren;
 }) {
-  const list = [...new Set(sessions)].filter(Boolean).slice(0, MAX_SESSIONS).sort().join(",");
+  const list = [...new Set(sessions)].flatMap((session) => session || []).slice(0, MAX_SESSIONS);
+  // The list of a busy lock changes all the time, but its sessions are mostly the same.
+  const known = useRef({ sinceMs: 0, asked: new Set<string>(), addresses: {} });
   // If the servers do not tell, the links show the sessions instead.
-  const { value = {} } = usePolled(list, POLL_INTERVAL_MS, async (signal) => {
-    if (list === "") return {};
-    const response = await request("GET", "/v1/ensemble/addresses", { query: { sessions: list }, signal });
-    return ((await response.json()) as { addresses: Record<string, string> }).addresses;
+  const { value = {} } = usePolled(list.sort().join(), POLL_INTERVAL_MS, async (signal) => {
+    const nowMs = performance.now();
+    if (nowMs - known.current.sinceMs >= POLL_INTERVAL_MS)
+      known.current = { sinceMs: nowMs, asked: new Set(), addresses: {} };
+    const cache = known.current;
+    const missing = list.filter((session) => !cache.asked.has(session));
+    if (missing.length === 0) return cache.addresses;
+    const response = await request("GET", "/v1/ensemble/addresses", { query: { sessions: missing.join() }, signal });
+    const { addresses } = (await response.json()) as { addresses: Record<string, string> };
+    for (const session of missing) cache.asked.add(session);
+    cache.addresses = { ...cache.addresses, ...addresses };
+    return cache.addresses;
   });
   return <Addresses.Provider value={value}>{children}</Addresses.Provider>;
 }

@@ -85,6 +85,12 @@ export function LocksPage() {
           .
         </p>
       ))}
+      {!!value?.deadlocks.length && (
+        <p class="hint">
+          Elections with Curator's LeaderSelector or kazoo's Election look like locks. If one of these paths is such an
+          election, its cycle does not block anyone.
+        </p>
+      )}
       {value?.locks.length === 0 && (
         <p class="muted">No locks were found. This view shows the locks, elections and semaphores of all clients.</p>
       )}

@@ -21,6 +21,8 @@ export function RecipePanel({ path }: { readonly path: string }) {
     });
     return ((await response.json()) as { recipe: RecipeView | null }).recipe;
   });
+  if (view === undefined && problem !== undefined)
+    return <p class="hint">Whether this is a service, an election or a queue is unknown. {problem}</p>;
   if (view === undefined || view === null) return null;
   const onShowMore = step < LIMITS.length - 1 ? () => setStep(step + 1) : undefined;
   return (

@@ -109,7 +109,8 @@ function partsOf(uriSpec: string): UriPart[] {
 const JAVA_CLASS = /^[a-z]\w*(\.[\w$]+)+$/;
 
 function withoutClass(payload: unknown): unknown {
-  if (Array.isArray(payload) && payload.length === 2 && JAVA_CLASS.test(payload[0])) return payload[1];
+  const [name, value] = Array.isArray(payload) && payload.length === 2 ? payload : [];
+  if (typeof name === "string" && JAVA_CLASS.test(name)) return value;
   if (typeof payload !== "object" || payload === null || !("@class" in payload)) return payload ?? null;
   const { "@class": _, ...otherFields } = payload;
   return otherFields;

@@ -1,12 +1,13 @@
+import { childPath } from "@vivarium/client";
 import { compareSequence } from "../core/node-names.ts";
-import { type ContenderKind, holderCount, parseContender } from "../locks/contender-kinds.ts";
+import { type ContenderKind, parseContender } from "../locks/contender-kinds.ts";
+import { countHolders } from "../locks/holder-count.ts";
 import {
   type ChildrenSample,
   describeFirst,
   type Inspection,
   type NodeSummary,
   parseChildren,
-  readIfExists,
   summaryOf,
 } from "./inspection.ts";
 
@@ -45,8 +46,8 @@ export const isWaiter = (name: string): boolean => parseWaiter(name) !== undefin
 export async function contendersView(inspection: Inspection, path: string): Promise<ContendersView> {
   const all = (await parseChildren(inspection, path, parseWaiter)).sort(compareSequence);
   const { kind = "exclusive" } = all.find((contender) => contender.kind === "candidate") ?? all[0] ?? {};
-  const parent = kind === "lease" ? await readIfExists(inspection.zk, path) : undefined;
-  const holders = holderCount(all, parent?.data ?? null);
+  const nodes = all.map((contender) => ({ kind: contender.kind, path: childPath(path, contender.name) }));
+  const holders = await countHolders(inspection.zk, { path, contenders: nodes });
   const contenders = await describeFirst(inspection, path, all, (node, contender, index) => ({
     ...summaryOf(node),
     isHolder: index < holders,

@@ -41,7 +41,7 @@ const MAX_CONCURRENT_READS = 8;
 /** The estimated memory of a parsed name besides its characters. */
 const NAME_OVERHEAD_BYTES = 128;
 
-export function previewOf(data: Buffer | null): Preview {
+function previewOf(data: Buffer | null): Preview {
   const bytes = data ?? Buffer.alloc(0);
   const isText = isUtf8(bytes) && !bytes.includes(0);
   // In a stream, the decoder holds back a character that the limit has cut.
@@ -124,13 +124,16 @@ export interface ChildrenSample {
   readonly stat: Stat;
 }
 
-/** Lists up to `count` children. Returns null if the node is missing or unreadable. */
+/** The markers that a sample allows for. */
+const MAX_SAMPLED_MARKERS = 64;
+
+/** Lists up to `count` children with one request. Returns null if the node is missing or unreadable. */
 export async function sampleChildren(zk: ZooKeeper, path: string, count: number): Promise<ChildrenSample | null> {
   try {
-    for await (const { children, stat } of zk.listChildren(path, { pageSize: count }).pages()) {
+    for await (const { children, stat } of zk.listChildren(path, { pageSize: count + MAX_SAMPLED_MARKERS }).pages()) {
       const names = children.filter((name) => !isMarker(name));
       const total = stat.numChildren - (children.length - names.length);
-      if (names.length > 0 || total === 0) return { names: names.slice(0, count), total, stat };
+      return { names: names.slice(0, count), total, stat };
     }
   } catch (error) {
     if (!(error instanceof NoNodeError || error instanceof NoAuthError)) throw error;

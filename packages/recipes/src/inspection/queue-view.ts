@@ -23,7 +23,7 @@ interface ItemSummary extends NodeSummary {
   readonly failures: number;
 }
 
-/** The first items in one state. `total` is null if the caller may not count them. */
+/** The first items in one state. `total` is null if the caller may not count them, or if there are too many shards. */
 interface Items<Item> {
   readonly total: number | null;
   readonly items: readonly Item[];
@@ -53,6 +53,8 @@ export interface QueueLayout {
 
 /** The number of children by which a layout is recognized. */
 export const SAMPLE_SIZE = 16;
+/** Each shard costs requests. Of a queue with more, only the oldest are listed, and the counts are unknown. */
+const MAX_SHARDS = 1000;
 const MAX_ERROR_LENGTH = 1000;
 const MAX_ID_LENGTH = 64;
 
@@ -138,10 +140,13 @@ export async function queueView(
   const nowMs = zk.environment.clock.wallMs();
   const states: Record<"waiting" | "delayed" | "running", PlacedEntry[]> = { waiting: [], delayed: [], running: [] };
   let oldest: string | undefined;
+  let knowsEntries = roots.length <= MAX_SHARDS;
   let knowsLocks = true;
-  for (const root of roots) {
+  for (const root of roots.slice(0, MAX_SHARDS)) {
     const { entries: entriesPath, locks } = queueNodesOf(root, isNested);
-    const entries = await parseChildren(inspection, entriesPath, parseAnyEntry);
+    const entries = await ifListable(parseChildren(inspection, entriesPath, parseAnyEntry));
+    knowsEntries &&= entries !== null;
+    if (entries === null) continue;
     const lockNames = await ifListable(parseChildren(inspection, locks, (name) => name));
     knowsLocks &&= lockNames !== null && (isNested || lockNames.length > 0 || (await zk.exists(locks)) !== null);
     const locked = new Set(lockNames);
@@ -169,9 +174,12 @@ export async function queueView(
     type: "queue",
     path,
     oldestMs: (oldest === undefined ? undefined : await readIfExists(zk, oldest))?.stat?.ctime ?? null,
-    waiting: { total: waiting.length, items: await describe(waiting, () => ({})) },
-    delayed: { total: delayed.length, items: await describe(delayed, ({ dueMs }) => ({ dueMs })) },
-    running: { total: knowsLocks ? running.length : null, items: await describe(running, consumerOf) },
+    waiting: { total: knowsEntries ? waiting.length : null, items: await describe(waiting, () => ({})) },
+    delayed: {
+      total: knowsEntries ? delayed.length : null,
+      items: await describe(delayed, ({ dueMs }) => ({ dueMs })),
+    },
+    running: { total: knowsEntries && knowsLocks ? running.length : null, items: await describe(running, consumerOf) },
     dead: await deadLettersAt(inspection, queueNodesOf(path, isNested).deadLetters),
   };
 }

@@ -6,17 +6,19 @@ import { parseDeadLetter } from "../queues/dead-letters.ts";
 import { ALL_ENTRY_NAMES, type EntryNames } from "../queues/entry-names.ts";
 import { ShardedLayout, SingleLayout } from "../queues/layouts.ts";
 import { QueueSettings, queueNodesOf } from "../queues/queue-options.ts";
-import { DEFAULT_SHARD_ITEMS } from "../queues/sharded-queue.ts";
 import { type QueueLayout, queueAt } from "./queue-view.ts";
 
 /** The data of a dead letter is moved unchanged. */
 const UNUSED_CODEC: DataCodec<Buffer | null> = { encode: (value) => value, decode: (data) => data };
 
+/** The size and the ACL of new shards are options of the queue, so the item goes into the newest shard, even a full one. */
+const NEVER_FULL = Number.MAX_SAFE_INTEGER;
+
 class ForeignQueue extends BaseQueue<Buffer | null> {
   constructor(zk: ZooKeeper, { path, isNested, isSharded }: QueueLayout, names: EntryNames) {
     const formats = isNested ? { kazoo: names } : { curator: names };
     const settings = new QueueSettings({ recipe: "Queue", formats }, zk, path, { codec: UNUSED_CODEC });
-    super(settings, isSharded ? new ShardedLayout(settings, DEFAULT_SHARD_ITEMS) : new SingleLayout(settings));
+    super(settings, isSharded ? new ShardedLayout(settings, NEVER_FULL) : new SingleLayout(settings));
   }
 }
 

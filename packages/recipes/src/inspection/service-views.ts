@@ -32,13 +32,18 @@ const MAX_ADDRESS_LENGTH = 253;
 const codec = instanceCodec({});
 
 /** Decodes an instance. Other JSON can have a name and an id too, so they must match the node's path. */
-async function instanceIn({ path, data }: ReadNode): Promise<ServiceInstance | undefined> {
+async function instanceIn({
+  path,
+  data,
+}: ReadNode): Promise<{ fields: InstanceFields; payload: Buffer | null } | undefined> {
   try {
     const instance = await codec.decode(data, path);
-    return path.includes(`/${instance.name}/${instance.id}`) ? instance : undefined;
+    if (!path.includes(`/${instance.name}/${instance.id}`)) return undefined;
+    const payload = instance.payload === null ? null : Buffer.from(JSON.stringify(instance.payload));
+    return { fields: fieldsOf(instance), payload };
   } catch (error) {
-    // The codec trusts the shape of `uriSpec`.
-    if (error instanceof CodecError || error instanceof TypeError) return undefined;
+    // The codec trusts the shape of `uriSpec`, and deeply nested JSON overflows the stack.
+    if (error instanceof CodecError || error instanceof TypeError || error instanceof RangeError) return undefined;
     throw error;
   }
 }
@@ -68,8 +73,7 @@ export async function serviceView(
   const instances = await describeFirst(inspection, path, children, async (node) => {
     const instance = await instanceIn(node);
     if (instance === undefined) return { ...summaryOf(node), instance: null };
-    const payload = instance.payload === null ? null : Buffer.from(JSON.stringify(instance.payload));
-    return { ...summaryOf(node, payload), instance: fieldsOf(instance) };
+    return { ...summaryOf(node, instance.payload), instance: instance.fields };
   });
   return { type: "service", total, instances: instances.sort((a, b) => (a.createdMs ?? 0) - (b.createdMs ?? 0)) };
 }

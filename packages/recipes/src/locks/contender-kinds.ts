@@ -44,19 +44,3 @@ export function parseContender(name: string): Member<ContenderKind> | undefined 
   }
   return undefined;
 }
-
-/**
- * Returns how many of the first contenders hold what they have asked for.
- *
- * @param parentData that of the contenders' parent, where a semaphore of this library stores its limit
- */
-export function holderCount(contenders: readonly { readonly kind: string }[], parentData: Buffer | null): number {
-  const kind = contenders[0]?.kind;
-  if (kind === "job" || kind === "member") return contenders.length;
-  if (kind === "lease") {
-    const limit = Number(parentData?.toString());
-    return limit > 0 ? Math.min(limit, contenders.length) : contenders.length;
-  }
-  const writerAt = contenders.findIndex((contender) => contender.kind !== "shared");
-  return writerAt === -1 ? contenders.length : Math.max(1, writerAt);
-}

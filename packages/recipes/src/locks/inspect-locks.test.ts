@@ -138,6 +138,24 @@ for (const [title, path, holders, join] of bystanders) {
   );
 }
 
+for (const [title, storesLimit] of [
+  ["a semaphore with one lease", true],
+  ["a semaphore without a stored limit, as in Curator,", false],
+] as const) {
+  recipeTest(`${title} and a mutex can be a deadlock`, async ({ connect, advance }) => {
+    const [first, second] = [await connect(), await connect()];
+    if (!storesLimit) await first.create("/r/leases", null, { makeParents: true });
+    await new Semaphore(first, "/r", { limit: 1 }).acquire();
+    await new Mutex(second, "/m").acquire();
+    new Semaphore(second, "/r", { limit: 1 }).acquire().catch(ignore);
+    new Mutex(first, "/m").acquire().catch(ignore);
+    await advance();
+    const { locks, deadlocks } = await inspectLocks(first, ["/r/leases", "/m"]);
+    assert.deepEqual([locks[0]?.holders.length, locks[0]?.waiting.length, deadlocks.length], [1, 1, 1]);
+    for (const zk of [first, second]) await zk.close();
+  });
+}
+
 recipeTest("the ownership node of a job is no contender, even if its name ends in digits", async ({ zk }) => {
   for (const name of ["queue-0000000007", "queue-0000000007.abcdef0123456789"])
     await zk.create(`/r/${name}`, null, { mode: CreateMode.EPHEMERAL, makeParents: true });

@@ -2,11 +2,11 @@ import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { type OptionNames, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type Contender, contendersOf } from "../core/contender.ts";
-import { nullIfMissing } from "../core/errors.ts";
 import { type Member, NodeNames } from "../core/node-names.ts";
 import { WaitQueue } from "../core/wait-queue.ts";
 import { isOwnershipName } from "../queues/claim.ts";
-import { type ContenderKind, holderCount, parseContender } from "./contender-kinds.ts";
+import { type ContenderKind, parseContender } from "./contender-kinds.ts";
+import { countHolders } from "./holder-count.ts";
 import { MUTEX_NAMES } from "./mutex.ts";
 
 /** The names of all recipes and formats, for reading only. */
@@ -79,8 +79,9 @@ const OPTIONS: OptionNames<InspectLocksOptions> = { ...WAIT_OPTIONS, onContender
  * identified by session and holder id, so independent tasks in one process count as one participant. A participant that
  * waits for a lock that it holds itself is not reported, because that is how two such tasks take turns.
  *
- * Only mutexes and read-write locks count for deadlocks. The standby of an election is not blocked, but an election in
- * which only Curator's `LeaderSelector` or kazoo's `Election` takes part cannot be told from a mutex.
+ * Only mutexes, read-write locks and semaphores with one lease count for deadlocks. The standby of an election is not
+ * blocked, but an election in which only Curator's `LeaderSelector` or kazoo's `Election` takes part cannot be told from
+ * a mutex.
  *
  * @throws AbortError, RequestTimeoutError, ForeignNodeError, MissingChrootError, NoAuthError
  * @example
@@ -105,11 +106,7 @@ export async function inspectLocks(
     const { onContender } = options;
     for (const path of [...paths]) {
       const contenders = await contendersOf(new AnyWaitQueue(zk, path), deadline, onContender);
-      const isSemaphore = contenders[0]?.kind === "lease";
-      const parent = isSemaphore
-        ? await deadline.retry((limits) => zk.getData(path, limits)).catch(nullIfMissing)
-        : null;
-      const count = holderCount(contenders, parent?.data ?? null);
+      const count = await deadline.retry((limits) => countHolders(zk, { path, contenders }, limits));
       locks.push({ path, holders: contenders.slice(0, count), waiting: contenders.slice(count) });
     }
     return { locks, deadlocks: findCycles(locks.filter(blocksWaiters)) };
@@ -118,7 +115,9 @@ export async function inspectLocks(
 
 /** Whether a waiter can go on only after each holder has released the lock. */
 function blocksWaiters({ holders, waiting }: InspectedLock): boolean {
-  return [...holders, ...waiting].every(({ kind }) => kind === "exclusive" || kind === "shared");
+  // Any one of several leases would do for the waiter of a semaphore.
+  const kinds = holders.length === 1 ? ["exclusive", "shared", "lease"] : ["exclusive", "shared"];
+  return [...holders, ...waiting].every(({ kind }) => kinds.includes(kind));
 }
 
 const ownerOf = ({ sessionId, holder }: Pick<Contender, "sessionId" | "holder">): string => `${sessionId} ${holder}`;

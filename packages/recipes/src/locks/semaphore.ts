@@ -17,6 +17,9 @@ import { compareSequence, type RecipeNames } from "../core/node-names.ts";
 import { Lock } from "./lock.ts";
 import { EXCLUSIVE, MUTEX_NAMES } from "./mutex.ts";
 
+/** The children of a semaphore's path. */
+export const SEMAPHORE_NODES = { leases: "leases", mutex: "locks" } as const;
+
 export const LEASE_NAMES: RecipeNames<"lease"> = { curator: { lease: "lease-" } };
 
 /** Options for {@link Semaphore}. */
@@ -93,11 +96,11 @@ export class Semaphore extends Lock<LockHandle, LeaseOptions> {
     super({ zk, recipe, path, onError: bindToCaller(onError) }, { ...WAIT_OPTIONS, leases: true });
     this.limit = limit;
     const shared = { ...options, recipe, root: path };
-    this.#leases = new LockInternals(zk, childPath(path, "leases"), LEASE_NAMES, {
+    this.#leases = new LockInternals(zk, childPath(path, SEMAPHORE_NODES.leases), LEASE_NAMES, {
       ...shared,
       parentData: String(limit),
     });
-    this.#mutex = new LockInternals(zk, childPath(path, "locks"), MUTEX_NAMES, shared);
+    this.#mutex = new LockInternals(zk, childPath(path, SEMAPHORE_NODES.mutex), MUTEX_NAMES, shared);
   }
 
   /** @internal */

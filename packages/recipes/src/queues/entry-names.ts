@@ -113,8 +113,11 @@ export function parseEntry({ pattern, rankOf, isRankedByTime }: EntryNames, name
 /** The names of every kind of queue. */
 export const ALL_ENTRY_NAMES: readonly EntryNames[] = [PLAIN.curator, curatorPriority, DELAY, kazoo, PLAIN.zookeeper];
 
-/** A due time of this century has 11 hexadecimal digits. Any other text in its place is taken for an id. */
-const HAS_DUE_TIME = /^queue-\|[0-9A-F]{11}\|/;
+/**
+ * A due time of this century has 11 hexadecimal digits, and nearly always a letter among them (always, from September 2026
+ * to 2039). Any other text in its place, such as an order number, is taken for an id.
+ */
+const HAS_DUE_TIME = /^queue-\|(?!\d+\|)[0-9A-F]{11}\|/;
 
 /** Parses the name of an entry of any kind of queue. */
 export function parseAnyEntry(name: string): Entry | undefined {

@@ -17,7 +17,7 @@ export interface ShardedQueueOptions<T> extends Omit<QueueOptions<T>, "format" |
   shardItems?: number | undefined;
 }
 
-export const DEFAULT_SHARD_ITEMS = 5000;
+const DEFAULT_SHARD_ITEMS = 5000;
 
 const { format: _format, lockPath: _lockPath, maxItems: _maxItems, ...SHARED_OPTIONS } = QUEUE_OPTIONS;
 const OPTIONS: OptionNames<ShardedQueueOptions<unknown>> = { ...SHARED_OPTIONS, shardItems: true };

@@ -1,0 +1,47 @@
+/** Tells the holders of any recipe from its waiters. */
+import { type CallOptions, childPath, NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
+import { compareSequence } from "../core/node-names.ts";
+import { parseContender } from "./contender-kinds.ts";
+import { SEMAPHORE_NODES } from "./semaphore.ts";
+
+/**
+ * Returns how many of the first contenders hold what they have asked for. Only a semaphore needs requests.
+ *
+ * @param path the contenders' parent
+ */
+export async function countHolders(
+  zk: ZooKeeper,
+  { path, contenders }: { path: string; contenders: readonly { readonly kind: string; readonly path: string }[] },
+  limits: CallOptions = {},
+): Promise<number> {
+  const last = contenders.at(-1);
+  const kind = contenders[0]?.kind;
+  if (last === undefined || kind === "job" || kind === "member") return contenders.length;
+  if (kind !== "lease") {
+    const writerAt = contenders.findIndex((contender) => contender.kind !== "shared");
+    return writerAt === -1 ? contenders.length : Math.max(1, writerAt);
+  }
+  try {
+    const limit = Number((await zk.getData(path, limits)).data?.toString());
+    if (limit > 0) return Math.min(limit, contenders.length);
+    const hasWaiter = contenders.length > 1 && (await isWaitingLease(zk, { parent: path, lease: last.path }, limits));
+    return contenders.length - (hasWaiter ? 1 : 0);
+  } catch (error) {
+    if (error instanceof NoNodeError || error instanceof NoAuthError) return contenders.length;
+    throw error;
+  }
+}
+
+/** Curator stores no limit. Its waiter takes the semaphore's mutex, creates a lease node, and keeps the mutex while it waits. */
+async function isWaitingLease(
+  zk: ZooKeeper,
+  { parent, lease }: { parent: string; lease: string },
+  limits: CallOptions,
+): Promise<boolean> {
+  const mutex = parent.slice(0, parent.lastIndexOf("/") + 1) + SEMAPHORE_NODES.mutex;
+  const { children } = await zk.getChildren(mutex, limits);
+  const [holder] = children.flatMap((name) => parseContender(name) ?? []).sort(compareSequence);
+  if (holder === undefined) return false;
+  const [lock, node] = await Promise.all([childPath(mutex, holder.name), lease].map((path) => zk.exists(path, limits)));
+  return !!lock && !!node && lock.ephemeralOwner === node.ephemeralOwner && lock.czxid < node.czxid;
+}
