@@ -4,8 +4,10 @@ import { usePolled } from "../components/use-polled.ts";
 import { request } from "../gateway/request.ts";
 import { linkToSession } from "../router.ts";
 
-/** Clients rarely move, and each poll makes every server list its connections. */
-const POLL_INTERVAL_MS = 15_000;
+/** How soon a new session is looked up. */
+const POLL_INTERVAL_MS = 2000;
+/** Clients rarely move, and each lookup makes every server list its connections. */
+const MAX_AGE_MS = 15_000;
 /** The most that the gateway looks up in one request. */
 const MAX_SESSIONS = 200;
 
@@ -19,20 +21,21 @@ export function WithAddresses({
   readonly sessions: readonly (string | null | undefined)[];
   readonly children: ComponentChildren;
 }) {
-  const list = [...new Set(sessions)].flatMap((session) => session || []).slice(0, MAX_SESSIONS);
-  // The list of a busy lock changes all the time, but its sessions are mostly the same.
+  // The list of a busy lock changes all the time, which must not restart the polling.
+  const latest = useRef<string[]>([]);
+  latest.current = [...new Set(sessions)].flatMap((session) => session || []).slice(0, MAX_SESSIONS);
   const known = useRef({ sinceMs: 0, asked: new Set<string>(), addresses: {} });
   // If the servers do not tell, the links show the sessions instead.
-  const { value = {} } = usePolled(list.sort().join(), POLL_INTERVAL_MS, async (signal) => {
+  const { value = {} } = usePolled(String(latest.current.length > 0), POLL_INTERVAL_MS, async (signal) => {
     const nowMs = performance.now();
-    if (nowMs - known.current.sinceMs >= POLL_INTERVAL_MS)
+    if (nowMs - known.current.sinceMs >= MAX_AGE_MS)
       known.current = { sinceMs: nowMs, asked: new Set(), addresses: {} };
     const cache = known.current;
-    const missing = list.filter((session) => !cache.asked.has(session));
+    const missing = latest.current.filter((session) => !cache.asked.has(session));
     if (missing.length === 0) return cache.addresses;
+    for (const session of missing) cache.asked.add(session);
     const response = await request("GET", "/v1/ensemble/addresses", { query: { sessions: missing.join() }, signal });
     const { addresses } = (await response.json()) as { addresses: Record<string, string> };
-    for (const session of missing) cache.asked.add(session);
     cache.addresses = { ...cache.addresses, ...addresses };
     return cache.addresses;
   });

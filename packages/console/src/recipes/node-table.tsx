@@ -23,7 +23,7 @@ export interface NodeTableProps<Row> {
 
 export function NodeTable<Row extends NodeSummary>({ rows, total, columns, onShowMore }: NodeTableProps<Row>) {
   if (rows.length === 0) return null;
-  const moreCount = (total ?? 0) - rows.length;
+  const moreCount = total === null ? null : total - rows.length;
   return (
     <>
       <div class="table">
@@ -48,9 +48,9 @@ export function NodeTable<Row extends NodeSummary>({ rows, total, columns, onSho
           </tbody>
         </table>
       </div>
-      {moreCount > 0 && (
+      {(moreCount === null || moreCount > 0) && (
         <p class="more muted">
-          and {moreCount.toLocaleString("en")} more{" "}
+          and {moreCount?.toLocaleString("en") ?? "possibly"} more{" "}
           {onShowMore !== undefined && (
             <button type="button" class="link" onClick={onShowMore}>
               Show more

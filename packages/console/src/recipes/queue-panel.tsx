@@ -78,7 +78,7 @@ export function QueuePanel({ view, onShowMore, onChanged }: ViewProps<QueueView>
           </button>
         ))}
       </div>
-      {items.length === 0 && <p class="hint">{total === null ? unknownText(state) : `No item is ${state}.`}</p>}
+      {items.length === 0 && <p class="hint">{total === null ? unknownText(state, view) : `No item is ${state}.`}</p>}
       <WithAddresses sessions={state === "running" ? running.items.map(({ consumer }) => consumer?.session) : []}>
         <NodeTable
           rows={items}
@@ -91,8 +91,9 @@ export function QueuePanel({ view, onShowMore, onChanged }: ViewProps<QueueView>
   );
 }
 
-function unknownText(state: ItemState): string {
-  if (state !== "running") return "You may not list these items.";
+function unknownText(state: ItemState, { waiting }: QueueView): string {
+  if (state === "dead") return "You may not list these items.";
+  if (waiting.total === null) return "You may not list all items, or the queue has too many shards to count them.";
   return "This queue has no locks at the default path, or you may not list them. Any running items count as waiting.";
 }
 

@@ -23,13 +23,25 @@ export async function countHolders(
   }
   try {
     const limit = Number((await zk.getData(path, limits)).data?.toString());
-    if (limit > 0) return Math.min(limit, contenders.length);
+    if (limit > 0) return wholeRequests(contenders, limit);
     const hasWaiter = contenders.length > 1 && (await isWaitingLease(zk, { parent: path, lease: last.path }, limits));
-    return contenders.length - (hasWaiter ? 1 : 0);
+    return wholeRequests(contenders, contenders.length - (hasWaiter ? 1 : 0));
   } catch (error) {
     if (error instanceof NoNodeError || error instanceof NoAuthError) return contenders.length;
     throw error;
   }
+}
+
+/** Counts the first leases without those of a request that is not complete. The nodes of one request differ only in their numbers. */
+function wholeRequests(leases: readonly { readonly path: string }[], count: number): number {
+  const waitingPrefix = leases[count]?.path.replace(/\d+$/, "");
+  if (waitingPrefix === undefined) return leases.length;
+  return leases.findIndex(({ path }) => path.startsWith(waitingPrefix));
+}
+
+/** Returns the path of the mutex that orders the waiters for the leases at this path. */
+export function semaphoreMutexOf(leases: string): string {
+  return leases.slice(0, leases.lastIndexOf("/") + 1) + SEMAPHORE_NODES.mutex;
 }
 
 /** Curator stores no limit. Its waiter takes the semaphore's mutex, creates a lease node, and keeps the mutex while it waits. */
@@ -38,7 +50,7 @@ async function isWaitingLease(
   { parent, lease }: { parent: string; lease: string },
   limits: CallOptions,
 ): Promise<boolean> {
-  const mutex = parent.slice(0, parent.lastIndexOf("/") + 1) + SEMAPHORE_NODES.mutex;
+  const mutex = semaphoreMutexOf(parent);
   const { children } = await zk.getChildren(mutex, limits);
   const [holder] = children.flatMap((name) => parseContender(name) ?? []).sort(compareSequence);
   if (holder === undefined) return false;

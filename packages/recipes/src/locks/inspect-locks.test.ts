@@ -156,6 +156,27 @@ for (const [title, storesLimit] of [
   });
 }
 
+recipeTest("two processes that take turns at a semaphore are not a deadlock", async ({ connect, advance }) => {
+  const [first, second] = [await connect(), await connect()];
+  for (const zk of [first, second, first]) {
+    new Semaphore(zk, "/r", { limit: 1 }).acquire().catch(ignore);
+    await advance(10);
+  }
+  const { locks, deadlocks } = await inspectLocks(first, ["/r/leases", "/r/locks"]);
+  assert.deepEqual([locks.map(({ waiting }) => waiting.length), deadlocks], [[1, 1], []]);
+  for (const zk of [first, second]) await zk.close();
+});
+
+recipeTest("a waiter for several leases holds none of them", async ({ zk, advance }) => {
+  const semaphore = new Semaphore(zk, "/r", { limit: 2 });
+  await semaphore.acquire();
+  semaphore.acquire({ leases: 2 }).catch(ignore);
+  await advance(10);
+  const { locks } = await inspectLocks(zk, ["/r/leases"]);
+  assert.deepEqual([locks[0]?.holders.length, locks[0]?.waiting.length], [1, 2]);
+  await zk.close();
+});
+
 recipeTest("the ownership node of a job is no contender, even if its name ends in digits", async ({ zk }) => {
   for (const name of ["queue-0000000007", "queue-0000000007.abcdef0123456789"])
     await zk.create(`/r/${name}`, null, { mode: CreateMode.EPHEMERAL, makeParents: true });

@@ -6,7 +6,7 @@ import { type Member, NodeNames } from "../core/node-names.ts";
 import { WaitQueue } from "../core/wait-queue.ts";
 import { isOwnershipName } from "../queues/claim.ts";
 import { type ContenderKind, parseContender } from "./contender-kinds.ts";
-import { countHolders } from "./holder-count.ts";
+import { countHolders, semaphoreMutexOf } from "./holder-count.ts";
 import { MUTEX_NAMES } from "./mutex.ts";
 
 /** The names of all recipes and formats, for reading only. */
@@ -109,8 +109,20 @@ export async function inspectLocks(
       const count = await deadline.retry((limits) => countHolders(zk, { path, contenders }, limits));
       locks.push({ path, holders: contenders.slice(0, count), waiting: contenders.slice(count) });
     }
-    return { locks, deadlocks: findCycles(locks.filter(blocksWaiters)) };
+    return { locks, deadlocks: findCycles(withoutSemaphoreMutexes(locks).filter(blocksWaiters)) };
   });
+}
+
+/** The waiters of a semaphore's mutex really wait for the holders of its leases, and not for the waiter that has the mutex. */
+function withoutSemaphoreMutexes(locks: readonly InspectedLock[]): InspectedLock[] {
+  const byPath = new Map(locks.map((lock) => [lock.path, lock]));
+  for (const lock of locks.filter(({ holders }) => holders[0]?.kind === "lease")) {
+    const mutex = byPath.get(semaphoreMutexOf(lock.path));
+    if (mutex === undefined) continue;
+    byPath.delete(mutex.path);
+    byPath.set(lock.path, { ...lock, waiting: [...lock.waiting, ...mutex.waiting] });
+  }
+  return [...byPath.values()];
 }
 
 /** Whether a waiter can go on only after each holder has released the lock. */
