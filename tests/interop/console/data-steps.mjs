@@ -181,9 +181,9 @@ export const dataSteps = {
 
   async "a panel that fails to load shows the error"({ page, gateway }) {
     await put(gateway, "/failing/child");
-    await page.route(/v1\/(acl|children)\/failing/, (route) => route.fulfill({ status: 502 }));
+    await page.route(/v1\/(acl|children)\/failing/, (route) => route.fulfill({ status: 500 }));
     await open(page, gateway, "/nodes/failing");
-    for (const name of ["Permissions", "Children"]) await region(page, name).getByText("status 502").waitFor();
+    for (const name of ["Permissions", "Children"]) await region(page, name).getByText("status 500").waitFor();
   },
 
   async "the Locks view opens on the whole tree, and persistent nodes are no deadlock"({ page, gateway }) {

@@ -212,13 +212,14 @@ export const operatorSteps = {
       Delete: ".subtree-preview",
       "?": "kbd",
       h: ".change",
-      2: ".search",
-      3: ".events li",
-      4: "h1",
-      5: "td",
-      6: "canvas",
+      2: "h1:text-is('Services')",
+      3: ".search",
+      4: ".events li",
+      5: "h1",
+      6: "td",
+      7: "canvas",
     };
-    for (const key of ["n", "m", "Delete", "?", "h", ..."34562"]) {
+    for (const key of ["n", "m", "Delete", "?", "h", ..."456723"]) {
       await page.keyboard.press(key);
       await page.locator(readySelectors[key]).first().waitFor();
       await assertAccessible(page, axe, `after the key ${key}`);
