@@ -101,6 +101,7 @@ test("input that arrives on many connections at once is processed in order over 
   const processed: string[] = [];
   listener.service = {
     readHandshake: () => true,
+    applyCommitted: () => undefined,
     connect: ({ peer }: ClientConnection) => {
       clock.spentMs += WRITE_MS;
       processed.push(peer);
