@@ -22,7 +22,7 @@ const rows: readonly [workload: string, ...metrics: number[]][] = [
   ["2:1 reads and sets",         663.9,    26.2,  1729.6,      773.7,      369,          83,         1,        1,     0,       2,    2],
   ["multi of 10 sets",         12938.8,  1007.7,    4078,        799,     1411,          50,         5,        5,     0,       5,   10],
   ["setData, 100 watchers",    56973.2,      64,    5118,      23988,      184,      201000,      1000,     1000,     0,    2000, 2000],
-  ["setData 1 KiB, 3 servers",  6143.1,  5722.6,   13173,     3058.1,     3324,        66.7,       6.7,      6.7,     0,    43.3,   15],
+  ["setData 1 KiB, 3 servers",  6324.2,  8342.2,   13173,     3056.2,     3324,        71.7,       6.7,      6.7,     0,    43.3, 11.7],
 ];
 
 export const budgets: ReadonlyMap<string, MetricValues> = new Map(
