@@ -22,7 +22,11 @@ const DEFECTS = [
 
 for (const [setting, rule] of DEFECTS) {
   test(`${setting} on a narrow link violates the rule "${rule}"`, async () => {
-    const report = await runSeed({ seed: 1, servers: 3, workload: "load:Mutex", network: "narrow", config: [setting] });
-    assert.equal(report.violation?.rule, rule);
+    const options = { servers: 3, workload: "load:Mutex", network: "narrow", config: [setting] } as const;
+    // Whether a run is overloaded for long enough depends on its timing. About half of them are.
+    let violated: string | undefined;
+    for (let seed = 1; seed <= 20 && violated === undefined; seed++)
+      violated = (await runSeed({ ...options, seed })).violation?.rule;
+    assert.equal(violated, rule);
   });
 }
