@@ -4,4 +4,4 @@ export { inspectNode, type RecipeView } from "./inspection/inspect-node.ts";
 export type { Inspection, NodeSummary } from "./inspection/inspection.ts";
 export { redriveDeadLetter } from "./inspection/redrive.ts";
 export { findServices } from "./inspection/service-views.ts";
-export { isDeadLetterName } from "./queues/dead-letters.ts";
+export { DEAD_LETTER_NAME } from "./queues/dead-letters.ts";

@@ -1,7 +1,7 @@
 import {
+  DEAD_LETTER_NAME,
   findServices,
   inspectNode,
-  isDeadLetterName,
   type NodeSummary,
   type RecipeView,
   redriveDeadLetter,
@@ -156,7 +156,7 @@ const redrive = route({
   takesNodePath: true,
   summary: "Move a dead letter back into the queue at this path",
   query: z.strictObject({
-    name: z.string().refine(isDeadLetterName, "expected a name such as dead-0000000003").describe("The dead letter."),
+    name: z.string().regex(DEAD_LETTER_NAME, "expected a name such as dead-0000000003").describe("The dead letter."),
   }),
   responses: { 204: { doc: "Moved, atomically. The item has no failed attempts." } },
   async run({ zk, path, query: { name }, accounts }) {

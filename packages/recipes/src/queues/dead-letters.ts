@@ -61,7 +61,9 @@ interface Failure {
 
 const MAX_ERROR_LENGTH = 1000;
 
-export const isDeadLetterName = (name: string): boolean => /^dead-\d{10}$/.test(name);
+export const DEAD_LETTER_NAME = /^dead-[0-9]{10}$/;
+
+export const isDeadLetterName = (name: string): boolean => DEAD_LETTER_NAME.test(name);
 
 /** @throws TypeError unless `name` is the name of a dead letter */
 export function checkDeadLetterName(what: string, name: unknown): void {
