@@ -104,8 +104,8 @@ const ANNOUNCED_MULTIS: readonly Edit[] = [
 ];
 
 const ADDED_TIMEOUT = {
-  file: "ensemble/leader/leader-term.ts",
-  from: "this.#failover === null ? 0 : settings.timeouts.syncTimeoutMs",
+  file: "ensemble/leader/serving-leader.ts",
+  from: "failover === null ? 0 : settings.timeouts.syncTimeoutMs",
 };
 
 export const scenarios: readonly Scenario[] = [
@@ -201,7 +201,7 @@ export const scenarios: readonly Scenario[] = [
       {
         ...ADDED_TIMEOUT,
         bug: "only the winner of the early election adds syncLimit to the sessions",
-        to: "epoch === 2 ? settings.timeouts.syncTimeoutMs : 0",
+        to: "this.#machine.epoch === 2 ? settings.timeouts.syncTimeoutMs : 0",
         fails: EXPIRES_EARLY,
       },
     ],

@@ -138,7 +138,7 @@ const ENDED_SESSION_GRANTED = /a session that has ended is not resumed/;
 
 const VALID_REPLY: Mutant = {
   bug: "the reply to REVALIDATE does not check the session again",
-  file: "ensemble/leader/leader-term.ts",
+  file: "ensemble/leader/serving-leader.ts",
   from: "valid: session?.closing === false",
   to: "valid: session !== null",
   fails: ENDED_SESSION_GRANTED,
@@ -291,9 +291,9 @@ const uncommittedEnd: Scenario = {
     },
     {
       bug: "the reply to REVALIDATE for a closing session is sent at once",
-      file: "ensemble/leader/leader-term.ts",
-      from: "else if (this.#sessions.get(sessionId) === undefined)",
-      to: "else if (session === null)",
+      file: "ensemble/leader/serving-leader.ts",
+      from: "if (this.#sessions.get(sessionId) === undefined)",
+      to: "if (session === null)",
       fails: /an end that is lost was never reported/,
     },
   ],

@@ -31,8 +31,8 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a leader tracks only the sessions created in its term",
-        file: "ensemble/leader/leader-term.ts",
-        from: "sessions.adopt(server.tree.sessions, this.#nowMs, this.#failover === null ? 0 : settings.timeouts.syncTimeoutMs);",
+        file: "ensemble/leader/serving-leader.ts",
+        from: "this.#sessions.adopt(server.tree.sessions, this.#nowMs, extraMs);",
         to: "",
         fails: /the session has expired: not within/,
       },
@@ -210,7 +210,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "it deletes the node in its own tree",
-        file: "ensemble/leader/leader-term.ts",
+        file: "ensemble/leader/serving-leader.ts",
         from: "server.sessionCloser.closeOrphaned();",
         to: "server.tree.removeOrphanedEphemerals();",
         fails: /all servers have the same digest|the tree differs|equal digest/,

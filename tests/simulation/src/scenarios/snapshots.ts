@@ -14,10 +14,10 @@ const APPLY_MS = 20;
 /** Makes a leader apply committed transactions after a delay. */
 const slowToApply: Edit = {
   file: "ensemble/leader/leader-term.ts",
-  from: "this.#server?.committer.commit(output.zxid);",
+  from: "this.server?.committer.commit(output.zxid);",
   to: `this.#peer.environment.clock.setTimer(${APPLY_MS}, () => {
-    this.#server?.committer.commit(output.zxid);
-    this.#server?.committer.applyCommitted();
+    this.server?.committer.commit(output.zxid);
+    this.server?.committer.applyCommitted();
   });`,
 };
 
