@@ -5,7 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
-import { findTestFiles, isSlow } from "./test-files.mjs";
+import { root } from "./setup.mjs";
+import { findTestFiles, isSlow, matchingTestFiles, projectsOf } from "./test-files.mjs";
 import { writeGroups } from "./test-groups.mjs";
 
 const found = findTestFiles();
@@ -22,6 +23,35 @@ for (const [path, suite] of [
     assert.equal(found.includes(path), suite !== "interop");
     assert.equal(isSlow(path), suite !== "unit");
   });
+}
+
+const TRACKER = "packages/server/dist/sessions/session-tracker.test.js";
+const inFolder = (folder) => found.filter((path) => path.startsWith(folder));
+
+/** @type {[title: string, filter: string, expected: string[], directory?: string][]} */
+const filters = [
+  ["the source of a test", "packages/server/src/sessions/session-tracker.test.ts", [TRACKER]],
+  ["a compiled test", TRACKER, [TRACKER]],
+  ["the source file beside a test", "./packages/server/src/sessions/session-tracker.ts", [TRACKER]],
+  ["an absolute path", join(root, "packages/server/src/sessions/session-tracker.test.ts"), [TRACKER]],
+  ["a path from another directory", "session-tracker.test.ts", [TRACKER], join(root, "packages/server/src/sessions")],
+  ["a source folder", "packages/server/src/sessions", inFolder("packages/server/dist/sessions/")],
+  ["a folder whose name begins another's", "packages/cli", inFolder("packages/cli/")],
+  ["a part of a source path", "src/sessions/session-tracker.test", [TRACKER]],
+  ["a word that also names a folder", "docs", found.filter((path) => path.includes("docs"))],
+  ["a file without a test", "package.json", []],
+];
+for (const [title, filter, expected, directory] of filters) {
+  test(`a filter can be ${title}`, () => assert.deepEqual(matchingTestFiles(filter, directory), expected));
+}
+
+for (const [files, projects] of [
+  [[TRACKER], ["packages/server/tsconfig.test.json", "tests/support"]],
+  [[TRACKER, "packages/cli/dist/smoke.test.js"], []],
+  [["scripts/test-files.test.mjs"], []],
+]) {
+  test(`${files.join(" and ")} needs ${projects.join(" and ") || "all projects"}`, () =>
+    assert.deepEqual(projectsOf(files), projects));
 }
 
 const LAST_FILE = `test("the last file", () => assert.equal(process.env.CHANGED, undefined));`;

@@ -77,7 +77,7 @@ class Results {
     this.#hasLastTestFailed = type === "test:fail" && !data.todo;
     if (this.#hasLastTestFailed) return this.#addFailure(data);
     if (data.skip || data.todo) this.skipped++;
-    else if (data.details.type !== "suite") this.passed++;
+    else if (data.details.type !== "suite" && !isProcess(data)) this.passed++;
     return undefined;
   }
 
@@ -120,5 +120,9 @@ export default async function* report(events) {
   yield* processes.failedOutputs();
   const { passed, failedTitles, skipped } = results;
   if (failedTitles.length > 0) yield `\nFailed tests:\n${indent(failedTitles.join("\n"))}\n`;
+  if (passed + failedTitles.length === 0 && process.execArgv.some((arg) => arg.startsWith("--test-name-pattern"))) {
+    process.exitCode = 1;
+    yield "\nNo test ran. Check --test-name-pattern, which is a regular expression.\n";
+  }
   yield `\n${passed} passed, ${failedTitles.length} failed, ${skipped} skipped\n`;
 }

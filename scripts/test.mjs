@@ -1,23 +1,28 @@
-// `npm test [-- FILTER ...]`: installs, builds, and runs the unit tests. A filter selects the test files whose path
-// contains it: `npm test -- jute`, `npm test -- dist/tree/quota`.
+// `npm test [-- FILTER ...]`: installs, builds, and runs the unit tests, or those that the filters select.
 // `npm run test:integration`, `npm run coverage` and `npm run test:watch` run this script with an option.
 import { spawn, spawnSync } from "node:child_process";
 import { availableParallelism } from "node:os";
-import { join, sep } from "node:path";
+import { join } from "node:path";
 import process from "node:process";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { bundle, compile, install, root } from "./setup.mjs";
-import { findTestFiles, isSlow, needsBundle } from "./test-files.mjs";
+import { bundle, compile, install, root, run } from "./setup.mjs";
+import { findTestFiles, isSlow, matchingTestFiles, needsBundle, projectsOf } from "./test-files.mjs";
 import { writeGroups } from "./test-groups.mjs";
 
-const { values, positionals } = parseArgs({
+/** The value of these options is optional, which `parseArgs` cannot express. */
+const isInspectOption = (arg) => /^--inspect(-brk|-wait)?(=|$)/.test(arg);
+const inspectOptions = process.argv.slice(2).filter(isInspectOption);
+
+const { values, positionals: filters } = parseArgs({
+  args: process.argv.slice(2).filter((arg) => !isInspectOption(arg)),
   allowPositionals: true,
   options: {
     integration: { type: "boolean", default: false },
     coverage: { type: "boolean" },
     watch: { type: "boolean" },
     verbose: { type: "boolean" },
+    "test-name-pattern": { type: "string", multiple: true, default: [] },
     help: { type: "boolean" },
   },
 });
@@ -27,29 +32,41 @@ if (values.help) {
        npm run coverage [-- FILTER ...]          Also report code coverage, as text and in coverage/index.html
        npm run test:watch [-- FILTER ...]        Rebuild and rerun the affected tests when a source file changes
 
-A filter selects the test files whose path contains it. With a filter, npm test also selects from the slow tests.
---verbose also prints the title of each test, and all that the tests print.`);
+A filter is the path of a test, a source file or a folder, or else any part of a test's path.
+With a filter, npm test also selects from the slow tests.
+
+  --test-name-pattern REGEX  Run only the tests whose title matches
+  --inspect-brk[=PORT]       Wait for a debugger before the tests start; it needs a filter
+  --verbose                  Also print the title of each test, and all that the tests print`);
   process.exit(0);
 }
 
-const filters = positionals.map((filter) => filter.replaceAll(sep, "/"));
-
-install();
-compile();
-
-function isSelected(path) {
-  if (filters.length === 0) return isSlow(path) === values.integration;
-  return (isSlow(path) || !values.integration) && filters.some((filter) => path.includes(filter));
-}
-
-const files = findTestFiles().filter(isSelected);
-// Every filter must match, so that a moved test cannot silently drop out of CI.
-const unmatched = filters.filter((filter) => !files.some((path) => path.includes(filter)));
-if (files.length === 0 || unmatched.length > 0) {
-  console.error(`No test file matches ${unmatched.join(" ")}.`);
+function exitWith(message) {
+  console.error(message);
   process.exit(1);
 }
 
+function selectedFiles() {
+  if (filters.length === 0) return findTestFiles().filter((path) => isSlow(path) === values.integration);
+  const matches = filters.flatMap((filter) => {
+    // npm runs a script in the root, and passes the directory in which it was called.
+    const found = matchingTestFiles(filter, process.env.INIT_CWD).filter((path) => isSlow(path) || !values.integration);
+    // Every filter must match, so that a moved test cannot silently drop out of CI.
+    if (found.length === 0) exitWith(`No test file matches ${filter}. See --help.`);
+    return found;
+  });
+  return [...new Set(matches)].sort();
+}
+
+const isDebugged = inspectOptions.length > 0;
+if (isDebugged && (filters.length === 0 || values.watch || values.coverage))
+  exitWith(`${inspectOptions[0]} needs the path of a test, and does not work with test:watch or coverage.`);
+
+const files = selectedFiles();
+const projects = filters.length === 0 ? [] : projectsOf(files);
+
+install();
+compile(projects);
 if (files.some(needsBundle)) bundle();
 
 const preload = pathToFileURL(join(root, "scripts", "test-preload.mjs")).href;
@@ -63,15 +80,22 @@ const reporters = [
   ...(values.watch ? [] : [new URL("./test-reporter.mjs", import.meta.url)]),
 ];
 
-const testArgs = [
+const nodeArgs = [
   "--enable-source-maps",
   `--import=${preload}`,
+  ...values["test-name-pattern"].map((pattern) => `--test-name-pattern=${pattern}`),
+];
+
+// In watch mode, the runner must know which file imports what.
+const scripts = values.watch ? files : [...files.filter(isSlow), ...writeGroups(files.filter((path) => !isSlow(path)))];
+
+const testArgs = [
+  ...nodeArgs,
   "--test",
   ...reporters.flatMap((reporter) => [`--test-reporter=${reporter}`, "--test-reporter-destination=stdout"]),
   `--test-concurrency=${availableParallelism()}`,
   ...(values.watch ? ["--watch"] : []),
-  // In watch mode, the runner must know which file imports what.
-  ...(values.watch ? files : [...files.filter(isSlow), ...writeGroups(files.filter((path) => !isSlow(path)))]),
+  ...scripts,
 ];
 
 const c8Args = [
@@ -95,7 +119,10 @@ if (values.watch) {
   const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
   // The tsc script does not forward signals to the native compiler that it starts, so stop its entire process group.
   const detached = process.platform !== "win32";
-  const compiler = spawn(process.execPath, [tsc, "-b", "--watch", "--preserveWatchOutput"], { ...options, detached });
+  const compiler = spawn(process.execPath, [tsc, "-b", ...projects, "--watch", "--preserveWatchOutput"], {
+    ...options,
+    detached,
+  });
   const runner = spawn(process.execPath, testArgs, options);
   process.on("exit", () => {
     if (compiler.exitCode === null && compiler.signalCode === null)
@@ -104,6 +131,9 @@ if (values.watch) {
   });
   for (const child of [compiler, runner]) child.on("exit", (code) => process.exit(code ?? 1));
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(0));
+} else if (isDebugged) {
+  // The runner would hold back the debugger's address with the rest of a test's output, so the tests run without it.
+  for (const script of scripts) run(process.execPath, [...nodeArgs, ...inspectOptions, "--test-reporter=spec", script]);
 } else {
   const args = values.coverage ? [...c8Args, process.execPath, ...testArgs] : testArgs;
   const { status, error } = spawnSync(process.execPath, args, options);
