@@ -14,7 +14,7 @@ const allowedAtRoot = new Set(
 );
 
 const code = (path) => /\.(tsx?|mjs|js)$/.test(path) && path !== "scripts/repository-hygiene.mjs";
-const packageSource = (path) => /^packages\/\w+\/src\/.*\.tsx?$/.test(path);
+const packageSource = (path) => /^packages\/[^/]+\/src\/.*\.tsx?$/.test(path);
 const productSource = (path) => packageSource(path) && !/\.test\.ts$|\/(testing|contract)\//.test(path);
 const text = (path) =>
   !/\/testdata\//.test(path) && !["package-lock.json", "LICENSE", "scripts/repository-hygiene.mjs"].includes(path);
@@ -101,7 +101,7 @@ const rules = [
     message: "a side-effect import, which the compiler does not check",
     files: packageSource,
     find: lines(/^import ["']/),
-    badExample: ["packages/server/src/tree/a.ts", 'import "@vivarium/server";'],
+    badExample: ["packages/tree-sync/src/a.ts", 'import "@vivarium/server";'],
   },
   {
     message: "an inline type import, which the layering check does not see: use `import type`",
@@ -133,9 +133,9 @@ const rules = [
   },
   {
     message: "relative links do not work on the npm website: use https://unpkg.com/<package>/<page>",
-    files: (path) => /^packages\/\w+\/README\.md$/.test(path),
+    files: (path) => /^packages\/[^/]+\/README\.md$/.test(path),
     find: lines(/\]\((?!https?:|#)/),
-    badExample: ["packages/client/README.md", "[all of it](../../docs/guide/client.md)"],
+    badExample: ["packages/tree-sync/README.md", "[all of it](../../docs/guide/client.md)"],
   },
   {
     message: "syntax that Node 20 cannot run",

@@ -42,7 +42,7 @@ function deadLinks(pack, published) {
     const links = [...pack.readFile(page).matchAll(/\]\(([^)#\s]+)/g)].map(([, link]) => link);
     return links
       .filter((link) => {
-        const web = /^https:\/\/unpkg\.com\/(vivarium|@vivarium\/\w+)\/(.*)$/.exec(link);
+        const web = /^https:\/\/unpkg\.com\/(vivarium|@vivarium\/[\w-]+)\/(.*)$/.exec(link);
         if (web !== null) return !published.has(`${web[1]}/${web[2]}`);
         if (/^https?:/.test(link)) return false;
         // Relative links in a README do not work on the npm website.
