@@ -42,6 +42,6 @@ for (const transcript of transcripts) {
   });
 }
 
-test("docs/reference/shell-commands.md is up to date (to regenerate it: node scripts/shell-page.mjs)", () => {
+test("docs/reference/shell-commands.md is up to date (to regenerate it: node scripts/docs/shell-page.mjs)", () => {
   assert.equal(page("reference/shell-commands.md"), commandsPage(commands));
 });

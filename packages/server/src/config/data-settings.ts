@@ -140,10 +140,9 @@ export const treeSettings = {
   }),
   digestOnMismatch: withDefault("digest.onMismatch", {
     form: "property",
-    // Builds that voted on digests called the default `compare`.
-    kind: choice<"alarm" | "log">({ alarm: "alarm", compare: "alarm", log: "log" }),
+    kind: choice<"alarm" | "log">({ alarm: "alarm", log: "log" }),
     default: "alarm",
-    doc: "Action on a digest mismatch. With alarm (or compare, which is the same), the server opens a digest alarm, preserves its snapshots and logs, and keeps serving. With log, the mismatch is only logged and counted, as in Apache ZooKeeper, and an existing alarm is discarded.",
+    doc: "Action on a digest mismatch. With alarm, the server opens a digest alarm, preserves its snapshots and logs, and keeps serving. With log, the mismatch is only logged and counted, as in Apache ZooKeeper, and an existing alarm is discarded.",
     whenToChange:
       "Set it to log for one start to accept the data as it is after an alarm (docs/operations/digests.md).",
   }),

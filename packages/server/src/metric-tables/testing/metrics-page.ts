@@ -23,7 +23,7 @@ function line({ description }: MetricDefinition): string {
   return `| \`${name}\` | ${kind}${by}${detail} | ${unit} | ${help} |`;
 }
 
-const introduction = `<!-- Generated from packages/server/src/metric-tables by \`npm run build && node scripts/metrics-page.mjs\`. Edit the tables there. -->
+const introduction = `<!-- Generated from packages/server/src/metric-tables by \`npm run build && node scripts/docs/metrics-page.mjs\`. Edit the tables there. -->
 
 # Metrics reference
 

@@ -3,8 +3,8 @@
 // trace and `npm run docs -- --commands` fails.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { read } from "./docs/pages.mjs";
-import { root, setup } from "./setup.mjs";
+import { root, setup } from "../setup.mjs";
+import { read } from "./pages.mjs";
 
 const PAGE = "docs/reference/failure-scenarios.md";
 const MAX_SEED = 300;
@@ -13,7 +13,7 @@ const MAX_SEED = 300;
  * The scenarios by heading. `fault` is the only kind of fault injected. `steps` are patterns for the trace lines to
  * show, starting with the fault. LEADER stands for the leader at the time of the fault, and IT for the affected node.
  * No other crash, pause or network partition may occur before the last step.
- * @type {Record<string, {fault: import("../tests/simulation/dist/index.js").FaultKind, steps: string[]}>}
+ * @type {Record<string, {fault: import("../../tests/simulation/dist/index.js").FaultKind, steps: string[]}>}
  */
 const scenarios = {
   "A follower crashes": {
@@ -125,7 +125,7 @@ function findScenario(lines, steps) {
 const shorten = (line) => line.replace(/ (host|znodes|error|problem)=.*/, " …");
 
 setup();
-const { formatLine, runSeed } = await import("../tests/simulation/dist/index.js");
+const { formatLine, runSeed } = await import("../../tests/simulation/dist/index.js");
 
 async function transcriptOf(heading, { fault, steps }) {
   for (let seed = 1; seed <= MAX_SEED; seed++) {

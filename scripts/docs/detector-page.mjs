@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { root, setup } from "./setup.mjs";
+import { root, setup } from "../setup.mjs";
 
 const { values } = parseArgs({ options: { check: { type: "boolean" }, help: { type: "boolean" } } });
 if (values.help) {
@@ -15,10 +15,10 @@ if (values.help) {
 }
 
 setup();
-const { drawCurves, replaceBetweenMarks } = await import("../benchmarks/dist/comparison/index.js");
-const { createDetector, LivenessMonitor } = await import("../packages/core/dist/failure-detector/index.js");
-const { NETWORKS, trace } = await import("../packages/core/dist/failure-detector/testing/networks.js");
-const { qualityOf } = await import("../packages/core/dist/failure-detector/testing/quality.js");
+const { drawCurves, replaceBetweenMarks } = await import("../../benchmarks/dist/comparison/index.js");
+const { createDetector, LivenessMonitor } = await import("../../packages/core/dist/failure-detector/index.js");
+const { NETWORKS, trace } = await import("../../packages/core/dist/failure-detector/testing/networks.js");
+const { qualityOf } = await import("../../packages/core/dist/failure-detector/testing/quality.js");
 
 /** One day of heartbeats between two servers with tickTime=2000. */
 const TRACE = { intervalMs: 1000, count: 86_400, seed: 702 };
