@@ -59,7 +59,7 @@ async function rollingRestart(scenario, { to, kind, leaderFirst = false, prepare
 }
 
 /** The oldest build that can share an ensemble with this one. */
-const OLDEST_COMMIT = "3a2c9eb9";
+const OLDEST_COMMIT = "fde42055";
 
 export const rollingUpgrade = {
   title: `rolling upgrade from commit ${OLDEST_COMMIT}, and back`,

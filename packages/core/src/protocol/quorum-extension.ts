@@ -44,9 +44,7 @@ export const Capability = {
    * announce it, one packet acknowledges or commits a batch.
    */
   cumulativePackets: 1 << 6,
-  /** Always announced, because a server of commit 3a2c9eb9 otherwise uses another checksum at the common point. */
-  stableChecksums: 1 << 7,
-  // Bit 8 is retired.
+  // Bits 7 and 8 are retired.
   /** The server has `fastFailover` enabled: it sends HEARTBEAT, and as a new leader adds syncLimit to each session. */
   fastFailover: 1 << 9,
   /**

@@ -136,7 +136,7 @@ test("a leader without the extensions logs an error for an extended write", () =
 
 test("a forwarded write with an operation that this leader does not have fails and changes nothing", () => {
   const fixture = fixtureWith();
-  // Keeper's TryRemove, which has the layout of op 501. A follower of commit 3a2c9eb9 forwards it.
+  // Keeper's TryRemove, which has the layout of op 501.
   const type = 505;
   const single = { ...alone(checkNotExists("/a")), type };
   const inMulti = multi(createOp("/a"), checkNotExists("/a"));

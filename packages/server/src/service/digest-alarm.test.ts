@@ -86,15 +86,10 @@ test("digests that the server logged after a live mismatch prove nothing, even i
   await bed.stop();
 });
 
-const quarantines: readonly [about: string, plant: (bed: TestBed) => Promise<void>, reason: RegExp][] = [
-  [
-    "a quarantine",
-    ({ disk }) => writeDigestAlarm(disk, DIRECTORY, { state: "quarantined", cause: "quorum", zxid: 7 }),
-    /a quorum agreed on a different digest at zxid 0x7/,
-  ],
+const refusals: readonly [about: string, plant: (bed: TestBed) => Promise<void>, reason: RegExp][] = [
   [
     "a possible gap in the log",
-    ({ disk }) => writeFileAtomically(disk, `${DIRECTORY}/digestAlarm`, "state=quarantined\nzxid=0x7\ncause=gap\n"),
+    ({ disk }) => writeFileAtomically(disk, `${DIRECTORY}/digestAlarm`, "state=mismatch\nzxid=0x7\ncause=gap\n"),
     /may have crossed a gap in the log.*digest\.onMismatch=log/,
   ],
   [
@@ -107,7 +102,7 @@ const quarantines: readonly [about: string, plant: (bed: TestBed) => Promise<voi
   ],
 ];
 
-for (const [description, writeAlarmFile, reason] of quarantines) {
+for (const [description, writeAlarmFile, reason] of refusals) {
   test(`a standalone server refuses data with ${description} until it is accepted`, async () => {
     const bed = await TestBed.start();
     await bed.stop();
@@ -165,8 +160,8 @@ const openings: readonly [about: string, open: (bed: TestBed) => Promise<void>][
     },
   ],
   [
-    "an alarm of a build that preserved nothing",
-    async ({ disk }) => disk.setContent(`${DIRECTORY}/digestAlarm`, Buffer.from("state=disputed\nzxid=0x1\n")),
+    "an alarm whose files were not preserved",
+    async ({ disk }) => disk.setContent(`${DIRECTORY}/digestAlarm`, Buffer.from("state=mismatch\nzxid=0x1\n")),
   ],
 ];
 

@@ -52,7 +52,7 @@ async function hadOtherVoters({ isDistributed, id }: ServerConfig, loaded: Loade
     return watermark?.hasOtherVoters === true && (await hasIdFromLeader(loaded, currentEpoch));
   }
   if (watermark?.hasOtherVoters !== undefined) return watermark.hasOtherVoters;
-  // The watermark file was removed, or is from a build before 1.0.
+  // The watermark file was removed, or records no membership.
   if (!(await hasIdFromLeader(loaded, currentEpoch))) return false;
   const members = membersInTree(tree);
   if (!isDistributed) return !isOnlyVoter(members, (await readMyId(loaded)) ?? members[0]?.id);

@@ -19,11 +19,9 @@ export interface DigestAlarmRecord {
   /**
    * - `mismatch`: the tree did not match the digest in a transaction or snapshot.
    * - `gap`: the digests stop matching where an epoch starts, so the replay may have crossed a gap in the log.
-   * - `quarantined`: the data must not be used. Only builds that voted on digests wrote this state.
+   * - `quarantined`: the data must not be used. The file is invalid, so what it recorded is unknown.
    */
   readonly state: "mismatch" | "gap" | "quarantined";
-  /** The reason for a quarantine: a quorum agreed on a different digest. Undefined if the file is invalid. */
-  readonly cause?: "quorum" | undefined;
   /** True if a tree was copied to or from this server during the alarm. Only the operator can then close it. */
   readonly isCopied?: boolean | undefined;
   /** True if the alarm came with a SNAP or TRUNC sync. `zxid` is then that of the sender's alarm. */
@@ -32,35 +30,27 @@ export interface DigestAlarmRecord {
   readonly zxid: Zxid;
 }
 
-/**
- * Reads the alarm of a snapshot directory; null if there is none. A file that cannot be parsed may have recorded a
- * quarantine, so it counts as one.
- * @throws StorageError
- */
+/** Reads the alarm of a snapshot directory; null if there is none. @throws StorageError */
 export async function readDigestAlarm(disk: Disk, directory: string): Promise<DigestAlarmRecord | null> {
   const text = await readSmallFile(disk, join(directory, DIGEST_ALARM_FILE));
   if (text === null) return null;
-  const [, state, hex = "0", cause] = /^state=(\w+)\nzxid=0x([0-9a-f]{1,14})\n(?:cause=(\w+)\n)?$/.exec(text) ?? [];
-  const zxid = Number.parseInt(hex, 16);
-  if (state === "mismatch" || state === "disputed" || (state === "quarantined" && cause === "gap")) {
-    const causes = cause?.split("_") ?? [];
-    return {
-      state: causes.includes("gap") ? "gap" : "mismatch",
-      zxid,
-      isCopied: causes.includes("copied"),
-      ...(causes.includes("inherited") && { isInherited: true }),
-    };
-  }
-  return { state: "quarantined", cause: cause === "quorum" ? cause : undefined, zxid };
+  const [, hex, cause = ""] = /^state=mismatch\nzxid=0x([0-9a-f]{1,14})\n(?:cause=(\w+)\n)?$/.exec(text) ?? [];
+  if (hex === undefined) return { state: "quarantined", zxid: 0 };
+  const causes = cause.split("_");
+  return {
+    state: causes.includes("gap") ? "gap" : "mismatch",
+    zxid: Number.parseInt(hex, 16),
+    isCopied: causes.includes("copied"),
+    ...(causes.includes("inherited") && { isInherited: true }),
+  };
 }
 
 /** Describes an alarm, as a sentence without a full stop. */
-export function digestAlarmText({ state, cause, zxid, isInherited }: DigestAlarmRecord): string {
+export function digestAlarmText({ state, zxid, isInherited }: DigestAlarmRecord): string {
   const at = `at zxid 0x${zxidHex(zxid)}`;
   if (state === "mismatch" && isInherited) return `it has synced from a server whose digest alarm opened ${at}`;
   if (state === "mismatch") return `the tree did not match the digest in the log ${at}`;
   if (state === "gap") return `its replay may have crossed a gap in the log before zxid 0x${zxidHex(zxid)}`;
-  if (cause === "quorum") return `it is quarantined because a quorum agreed on a different digest ${at}`;
   return `it is quarantined because its ${DIGEST_ALARM_FILE} file is invalid`;
 }
 
@@ -68,12 +58,9 @@ export function digestAlarmText({ state, cause, zxid, isInherited }: DigestAlarm
 export async function writeDigestAlarm(disk: Disk, directory: string, alarm: DigestAlarmRecord | null): Promise<void> {
   const path = join(directory, DIGEST_ALARM_FILE);
   if (alarm === null) return removeFile(disk, path);
-  // Builds that voted on digests accept any cause, but take an unknown state or line for a quarantine.
   const state = alarm.state === "gap" ? "mismatch" : alarm.state;
-  const { cause, isInherited, isCopied } = alarm;
-  const causes = [cause, alarm.state === "gap" && "gap", isInherited && "inherited", isCopied && "copied"].filter(
-    Boolean,
-  );
+  const { isInherited, isCopied } = alarm;
+  const causes = [alarm.state === "gap" && "gap", isInherited && "inherited", isCopied && "copied"].filter(Boolean);
   const causeLine = causes.length === 0 ? "" : `cause=${causes.join("_")}\n`;
   return writeFileAtomically(disk, path, `state=${state}\nzxid=0x${zxidHex(alarm.zxid)}\n${causeLine}`);
 }

@@ -98,8 +98,8 @@ const cases: readonly Case[] = [
     snapshots: HEALTHY,
   },
   {
-    about: "a quarantine by an earlier build",
-    inject: (path) => writeFile(path("digestAlarm"), "state=quarantined\nzxid=0x3\ncause=quorum\n"),
+    about: "a damaged alarm file",
+    inject: (path) => writeFile(path("digestAlarm"), "state=mism"),
     doctor: ["quarantined"],
     snapshots: HEALTHY,
   },

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { NodeDisk } from "@vivarium/core/runtime";
-import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storage";
+import { writeRefusal } from "@vivarium/server/internal/storage";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 
@@ -24,8 +24,8 @@ const injections: readonly [
   ["a gap in the log", (directory) => rm(join(directory, "log.11")), 1, /"canUpgrade":false.* are missing/],
   ["an unfinished repair", (directory) => writeFile(join(directory, "repair"), ""), 1, /"canUpgrade":false.*repair/],
   [
-    "a quarantine",
-    (directory) => writeDigestAlarm(new NodeDisk(), directory, { state: "quarantined", cause: "quorum", zxid: 0x27 }),
+    "a damaged alarm file",
+    (directory) => writeFile(join(directory, "digestAlarm"), "state=mism"),
     1,
     /"canUpgrade":false.*"quarantined"/,
   ],

@@ -179,7 +179,7 @@ for (const [description, options, id] of learners) {
     const ensemble = await start(t, options);
     await ensemble.until("the session expires", () => ensemble.leader.tree.sessions.size === 0);
     await ensemble.member(id).stop();
-    await ensemble.member(id).write(ALARM_FILE, "state=quarantined\nzxid=0x100000001\ncause=gap\n");
+    await ensemble.member(id).write(ALARM_FILE, "state=mismatch\nzxid=0x100000001\ncause=gap\n");
     await startAll(ensemble, [id]);
     assert.equal(alarmOf(ensemble.member(id)), "closed");
   });
@@ -381,11 +381,11 @@ for (const [description, resolve] of [
   ["repaired", repair],
   ["accepted", acceptData],
 ] as const) {
-  test(`a member that an earlier build quarantined refuses its data until it is ${description}`, async (t) => {
+  test(`a member whose alarm file is damaged refuses its data until it is ${description}`, async (t) => {
     const ensemble = await start(t);
     const member = ensemble.member(1);
     await member.stop();
-    await member.write(ALARM_FILE, "state=quarantined\nzxid=0x100000001\ncause=quorum\n");
+    await member.write(ALARM_FILE, "state=mism");
     const before = dataFiles(member);
     await assert.rejects(member.start(), /it is quarantined.*vivarium doctor.*vivarium repair/);
     assert.deepEqual(dataFiles(member), before);
@@ -403,7 +403,7 @@ for (const [description, lost] of [
     const member = (await start(t)).member(1);
     await member.stop();
     remove(member, lost);
-    await member.write(ALARM_FILE, "state=quarantined\nzxid=0x100000001\ncause=quorum\n");
+    await member.write(ALARM_FILE, "state=mism");
     const before = dataFiles(member);
     await assert.rejects(member.start(), /vivarium repair/);
     assert.deepEqual(dataFiles(member), before);

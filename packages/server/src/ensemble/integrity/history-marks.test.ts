@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { encode, Writer } from "@vivarium/core/jute";
 import {
   Capability,
-  hasCapability,
   LearnerInfo,
   makeZxid,
   type QuorumExtension,
@@ -129,14 +128,13 @@ async function leaderInfoFor(ensemble: Ensemble, extension: QuorumExtension): Pr
   return readLeaderExtension(reader.next()?.data ?? null);
 }
 
-test("a leader announces stableChecksums, and sends the checksum of only the header of a failed multi", async () => {
+test("a leader sends the checksum of only the header of a failed multi", async () => {
   const last = entry(2, FAILED_MULTI, 0);
   const ensemble = await ensembleWith(() => [failedWrite(1), last]);
   for (const id of [2, 3]) await ensemble.member(id).start();
   await ensemble.waitUntilServing();
-  const capabilities = Capability.clusterIdentity | Capability.stableChecksums;
+  const capabilities = Capability.clusterIdentity;
   const leader = await leaderInfoFor(ensemble, { capabilities, history: { currentEpoch: 1, lastZxid: zxidAt(2) } });
-  assert.ok(hasCapability(leader, Capability.stableChecksums));
   assert.deepEqual(leader?.commonPoint, {
     zxid: zxidAt(2),
     checksum: adler32(last, 0, TXN_HEADER_BYTES) | 0,

@@ -51,7 +51,7 @@ describe("members that are all damaged write nothing, and serve again once the c
     },
     "a corrupt log, and a digest alarm that loading would close": (member) => {
       corrupt(member, /^log\./);
-      setFile(member, `${VERSION_2}/digestAlarm`, "state=disputed\nzxid=0x1\n");
+      setFile(member, `${VERSION_2}/digestAlarm`, "state=mismatch\nzxid=0x1\n");
       member.settings = { "digest.onMismatch": "log" };
     },
     "a corrupt repair state file": (member) => setFile(member, `${VERSION_2}/repair`, "x"),

@@ -6,7 +6,7 @@ import { describe, test } from "node:test";
 import { create, reconfig } from "@vivarium/test-support";
 import { parseConfig } from "../../config/index.ts";
 import { collectMetrics } from "../../metric-tables/index.ts";
-import { DataDirectories, readRepairState, requestRepair, undoRepair, writeDigestAlarm } from "../../storage/index.ts";
+import { DataDirectories, readRepairState, requestRepair, undoRepair } from "../../storage/index.ts";
 import {
   assertQuarantined,
   assertServes,
@@ -212,7 +212,7 @@ test("the operator's repair replaces a fork whose epoch is higher than the ensem
   const ensemble = await ensembleWithData();
   const member = ensemble.member(1);
   await member.kill();
-  member.wipe();
+  await member.wipe();
   for (const [path, content] of forked) member.disk.setContent(path, content);
   await member.start();
   await ensemble.run(LONG_MS);
@@ -303,12 +303,11 @@ describe("a damaged member refuses to start and changes no file", () => {
     });
   }
 
-  test("when an earlier build has quarantined it", async () => {
+  test("when its alarm file is damaged too", async () => {
     const ensemble = await ensembleWithData();
     const member = ensemble.member(1);
     await member.stop();
-    const alarm = { state: "quarantined", cause: "quorum", zxid: 1 } as const;
-    await ensemble.clock.runUntil(writeDigestAlarm(member.disk, VERSION_2, alarm));
+    await member.write(`${VERSION_2}/digestAlarm`, "state=mism");
     await assert.rejects(restartDamaged(member), /it is quarantined/);
     assert.equal(quarantinedFiles(member).size, 0);
     await requestByOperator(ensemble, member);
