@@ -32,6 +32,10 @@ export class FairPool<Entry> {
     return this.#clients.size;
   }
 
+  has(entry: Entry): boolean {
+    return this.#clients.has(entry);
+  }
+
   entries(): IterableIterator<Entry> {
     return this.#clients.keys();
   }
@@ -39,6 +43,23 @@ export class FairPool<Entry> {
   /** Returns the entries of a client, oldest first. */
   entriesOf(address: string): Entry[] {
     return [...(this.#byClient.get(clientKeyOf(address)) ?? [])];
+  }
+
+  countOf(address: string): number {
+    return this.#byClient.get(clientKeyOf(address))?.size ?? 0;
+  }
+
+  /**
+   * Returns the entries of the client that has the most, oldest first.
+   * @param matches Considers only the clients that have a matching entry. Default: all clients.
+   */
+  largestClient(matches?: (entry: Entry) => boolean): ReadonlySet<Entry> {
+    let largest = new Set<Entry>();
+    for (const entries of this.#byClient.values()) {
+      if (entries.size <= largest.size) continue;
+      if (matches === undefined || find(entries, matches) !== undefined) largest = entries;
+    }
+    return largest;
   }
 
   add(entry: Entry, address: string): void {
@@ -81,23 +102,12 @@ export class FairPool<Entry> {
   }
 
   #idle({ isIdle }: EvictionPolicy<Entry>): Entry | undefined {
-    if (isIdle === undefined) return undefined;
-    let victim: Entry | undefined;
-    let sizeOfItsClient = 0;
-    for (const entries of this.#byClient.values()) {
-      const idle = entries.size > sizeOfItsClient ? find(entries, isIdle) : undefined;
-      if (idle === undefined) continue;
-      victim = idle;
-      sizeOfItsClient = entries.size;
-    }
-    return victim;
+    return isIdle && find(this.largestClient(isIdle), isIdle);
   }
 
   #surplus(address: string, { surplus = newest }: EvictionPolicy<Entry>): Entry | undefined {
-    let largest = new Set<Entry>();
-    for (const entries of this.#byClient.values()) if (entries.size > largest.size) largest = entries;
-    const ownCount = this.#byClient.get(clientKeyOf(address))?.size ?? 0;
-    return largest.size > ownCount + 1 ? surplus([...largest]) : undefined;
+    const largest = this.largestClient();
+    return largest.size > this.countOf(address) + 1 ? surplus([...largest]) : undefined;
   }
 }
 

@@ -10,7 +10,6 @@ import type { Duplex } from "node:stream";
 import type { MemoryBudget, MemoryKind } from "../base/index.ts";
 import { acceptPriority } from "./accept-priority.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
-import { clientKeyOf } from "./http-client-key.ts";
 import { ConnectionPool, type ConnectionPoolOptions } from "./http-connection-pool.ts";
 import {
   type BrowserPolicy,
@@ -257,11 +256,10 @@ class Connections {
   accept(socket: Socket): void {
     const address = socket.remoteAddress;
     if (address === undefined) return void socket.destroy();
-    const key = clientKeyOf(address);
     if (usesSpareDescriptor(socket, this.#lastDescriptor)) {
       this.#onError(refuseForLackOfDescriptors(socket));
       // Evict a connection to free a descriptor for the client's next attempt.
-      this.#pool.evictFor(key)?.socket.destroy();
+      this.#pool.evictFor(address)?.socket.destroy();
       return;
     }
     const connection: PooledConnection = { socket, response: undefined };
@@ -271,7 +269,7 @@ class Connections {
       this.#pool.remove(connection);
       if (this.#byEndpoints.get(endpoints) === connection) this.#byEndpoints.delete(endpoints);
     });
-    const victim = this.#pool.add(connection, key, this.#options.maxConnectionsOf(address));
+    const victim = this.#pool.add(connection, address, this.#options.maxConnectionsOf(address));
     if (victim === undefined) return;
     const fields = { port: socket.localPort, client: victim.socket.remoteAddress };
     this.#log.warn("closed an HTTP connection to stay within the connection limits", fields);
