@@ -1,9 +1,5 @@
+import { RoundRobinQueue } from "@vivarium/core/base";
 import { Problem } from "./problem.ts";
-
-interface Waiter {
-  readonly client: string;
-  start(): void;
-}
 
 /** The HTTP request on whose behalf a subtree is traversed. */
 interface Request {
@@ -19,7 +15,7 @@ interface Request {
 export class WalkLimiter {
   readonly #limit: number;
   readonly #running: string[] = [];
-  readonly #waiting = new Set<Waiter>();
+  readonly #waiting = new RoundRobinQueue<() => void>();
 
   constructor(limit: number) {
     this.#limit = limit;
@@ -31,11 +27,14 @@ export class WalkLimiter {
    */
   async run<T>(request: Request, walk: () => Promise<T>): Promise<T> {
     const { client } = request;
-    await new Promise<void>((start, reject) => {
-      const waiter = { client, start };
-      this.#waiting.add(waiter);
+    await new Promise<void>((resolve, reject) => {
+      const start = () => {
+        this.#running.push(client);
+        resolve();
+      };
+      this.#waiting.add(client, start);
       request.onFinished(() => {
-        if (this.#waiting.delete(waiter)) reject(new Problem(503, "The request ended before it could start."));
+        if (this.#waiting.delete(client, start)) reject(new Problem(503, "The request ended before it could start."));
       });
       this.#startWaiters();
     });
@@ -43,20 +42,17 @@ export class WalkLimiter {
       return await walk();
     } finally {
       this.#running.splice(this.#running.indexOf(client), 1);
-      for (const waiter of [...this.#waiting]) {
-        if (waiter.client === client && this.#waiting.delete(waiter)) this.#waiting.add(waiter);
-      }
+      this.#waiting.moveToBack(client);
       this.#startWaiters();
     }
   }
 
   #startWaiters(): void {
-    for (const waiter of this.#waiting) {
-      if (this.#running.length >= this.#limit) return;
-      if (2 * this.#running.filter((client) => client === waiter.client).length >= this.#limit) continue;
-      this.#waiting.delete(waiter);
-      this.#running.push(waiter.client);
-      waiter.start();
+    const isBelowHalf = (client: string) => 2 * this.#running.filter((other) => other === client).length < this.#limit;
+    while (this.#running.length < this.#limit) {
+      const start = this.#waiting.shift(isBelowHalf);
+      if (start === undefined) return;
+      start();
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Basic utilities for every module: assertions, a queue, batching, the memory budget and safe text output. No I/O and
- * no imports.
+ * Basic utilities for every module: assertions, errors, queues, a token bucket, batching, the memory budget and safe
+ * text output. No I/O and no imports.
  */
 export { ADVICE, adviceFor } from "./advice.ts";
 export { type BatchLimits, batches } from "./batches.ts";
@@ -19,4 +19,6 @@ export {
 export { bufferLimitAt, limitInBytes, type MemorySplit, splitMemory } from "./memory-split.ts";
 export { nearestName } from "./nearest-name.ts";
 export { markFreed, poisonFreedMemory } from "./poison.ts";
+export { RoundRobinQueue } from "./round-robin-queue.ts";
 export { escapeControls, escapeControlsInLines, redactUrl, redactUrlsIn } from "./safe-text.ts";
+export { TokenBucket } from "./token-bucket.ts";

@@ -1,4 +1,5 @@
 import type { HttpBindings } from "@hono/node-server";
+import { RoundRobinQueue } from "@vivarium/core/base";
 import { clientKeyOf } from "@vivarium/core/runtime";
 import type { MiddlewareHandler } from "hono";
 
@@ -21,33 +22,26 @@ const MAX_WAITING = 100;
  * left without a reset looks like one that has half-closed, so its request still runs.
  */
 export function throttleRequests(): MiddlewareHandler<{ Bindings: HttpBindings }> {
-  /** The waiting requests of each client, in round-robin order. No set is empty. */
-  const waiting = new Map<string, Set<() => void>>();
+  const waiting = new RoundRobinQueue<() => void>();
   let isBusy = false;
   const startNext = () => {
-    const [next] = waiting;
-    isBusy = next !== undefined;
-    if (next === undefined) return;
-    const [client, queue] = next;
-    const [start] = queue;
-    waiting.delete(client);
-    if (queue.size > 1) waiting.set(client, queue);
+    const start = waiting.shift();
+    isBusy = start !== undefined;
     start?.();
   };
   return async (c, next) => {
     // `env` is missing for a request that did not come from a socket.
     const { incoming, outgoing }: Partial<HttpBindings> = c.env ?? {};
     const client = clientKeyOf(incoming?.socket.remoteAddress ?? "");
-    const queue = waiting.get(client) ?? new Set();
-    if (queue.size >= MAX_WAITING)
+    if (waiting.countOf(client) >= MAX_WAITING)
       return c.text("too many requests at once; send fewer\n", 429, { connection: "close" });
     const hasTurn = await new Promise<boolean>((resolve) => {
-      const start = () => resolve(queue.delete(start));
+      const start = () => resolve(true);
       outgoing?.once("close", () => {
-        if (queue.delete(start) && queue.size === 0) waiting.delete(client);
+        waiting.delete(client, start);
         resolve(false);
       });
-      waiting.set(client, queue.add(start));
+      waiting.add(client, start);
       if (!isBusy) startNext();
     });
     if (!hasTurn) return c.body(null, 408);

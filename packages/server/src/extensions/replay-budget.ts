@@ -1,3 +1,5 @@
+import { TokenBucket } from "@vivarium/core/base";
+
 /** A history of the default size is the unit of the budget, unless the server has a larger one. */
 const MIN_UNIT_BYTES = 16 << 20;
 
@@ -10,30 +12,6 @@ const CONNECTION = { burst: 10, perSecond: 1 } as const;
 
 /** A replay of this much history is always served, because it is cheaper than the reload that follows a gap. */
 const FREE_BYTES = 16 << 10;
-
-class TokenBucket {
-  readonly #capacity: number;
-  readonly #perMs: number;
-  #tokens: number;
-  #filledAtMs: number;
-
-  constructor(limits: { burst: number; perSecond: number }, unit: number, nowMs: number) {
-    this.#capacity = limits.burst * unit;
-    this.#perMs = (limits.perSecond * unit) / 1000;
-    this.#tokens = this.#capacity;
-    this.#filledAtMs = nowMs;
-  }
-
-  available(nowMs: number): number {
-    this.#tokens = Math.min(this.#capacity, this.#tokens + (nowMs - this.#filledAtMs) * this.#perMs);
-    this.#filledAtMs = nowMs;
-    return this.#tokens;
-  }
-
-  take(tokens: number): void {
-    this.#tokens -= tokens;
-  }
-}
 
 interface Account {
   readonly bucket: TokenBucket;
@@ -57,19 +35,18 @@ export class ReplayBudget {
   constructor(historyBytes: number, nowMs: () => number) {
     this.#unitBytes = Math.max(MIN_UNIT_BYTES, historyBytes);
     this.#nowMs = nowMs;
-    this.#server = new TokenBucket(SERVER, this.#unitBytes, nowMs());
+    this.#server = this.#newBucket(SERVER, nowMs());
   }
 
   /** Whether a connection may read a page of a replay that has `remainingBytes` of history left to scan. */
   admit(connection: object, remainingBytes: number): boolean {
     const nowMs = this.#nowMs();
-    const account = this.#accounts.get(connection) ?? {
-      bucket: new TokenBucket(CONNECTION, this.#unitBytes, nowMs),
-      prepaid: 0,
-    };
+    const account = this.#accounts.get(connection) ?? { bucket: this.#newBucket(CONNECTION, nowMs), prepaid: 0 };
     this.#accounts.set(connection, account);
     if (account.prepaid > 0) return true;
-    const available = Math.min(account.bucket.available(nowMs), this.#server.available(nowMs));
+    account.bucket.refill(nowMs);
+    this.#server.refill(nowMs);
+    const available = Math.min(account.bucket.tokens, this.#server.tokens);
     if (available < remainingBytes) return remainingBytes <= FREE_BYTES;
     this.#take(account, remainingBytes);
     account.prepaid = remainingBytes;
@@ -82,6 +59,10 @@ export class ReplayBudget {
     if (account === undefined || account.prepaid === 0) return;
     this.#take(account, Math.max(0, weight - account.prepaid));
     account.prepaid = Math.max(0, account.prepaid - weight);
+  }
+
+  #newBucket({ burst, perSecond }: { burst: number; perSecond: number }, nowMs: number): TokenBucket {
+    return new TokenBucket({ capacity: burst * this.#unitBytes, perSecond: perSecond * this.#unitBytes }, nowMs);
   }
 
   #take(account: Account, tokens: number): void {

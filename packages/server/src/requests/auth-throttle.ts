@@ -1,4 +1,4 @@
-import { unreachable } from "@vivarium/core/base";
+import { RoundRobinQueue, TokenBucket, unreachable } from "@vivarium/core/base";
 import { type Clock, clientKeyOf, type Timer } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/index.ts";
 
@@ -32,19 +32,20 @@ export interface AuthThrottleOptions {
 export class AuthThrottle {
   readonly #options: AuthThrottleOptions;
   readonly #allowances = new WeakMap<ClientConnection, { leftBytes: number; untilMs: number }>();
-  /** The waiting connections and the cost of their next packets, by client address in round-robin order. */
-  readonly #waiting = new Map<string, Map<ClientConnection, number>>();
+  /** The waiting connections, by client address. */
+  readonly #waiting = new RoundRobinQueue<ClientConnection>();
+  /** The cost of each waiting connection's next packet. */
+  readonly #costs = new WeakMap<ClientConnection, number>();
   /** Connections whose next packet has already been charged. */
   readonly #woken = new WeakSet<ClientConnection>();
-  /** The bytes left in the token bucket. Negative if the last packet cost more than the bucket held. */
-  #tokens: number;
-  #filledMs: number;
+  /** One token is one byte. */
+  readonly #bucket: TokenBucket;
   #timer: Timer | null = null;
 
   constructor(options: AuthThrottleOptions) {
     this.#options = options;
-    this.#tokens = BURST_SECONDS * options.bytesPerSecond;
-    this.#filledMs = options.clock.monotonicMs();
+    const { bytesPerSecond: perSecond, clock } = options;
+    this.#bucket = new TokenBucket({ capacity: BURST_SECONDS * perSecond, perSecond }, clock.monotonicMs());
   }
 
   /** Whether a packet of this size may be processed now. If not, `wake` is called later. */
@@ -53,13 +54,13 @@ export class AuthThrottle {
     const cost = PACKET_BYTES + sizeBytes + connection.identityBytes / IDENTITY_DISCOUNT;
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#takeAllowance(connection, cost, nowMs)) return true;
-    this.#fill(nowMs);
-    if (this.#tokens > 0 && this.#waiting.size === 0) {
-      this.#tokens -= cost;
+    this.#bucket.refill(nowMs);
+    if (this.#bucket.tokens > 0 && this.#waiting.isEmpty) {
+      this.#bucket.take(cost);
       return true;
     }
-    const client = clientKeyOf(connection.socket.remoteAddress);
-    this.#waiting.set(client, (this.#waiting.get(client) ?? new Map<ClientConnection, number>()).set(connection, cost));
+    this.#waiting.add(clientKeyOf(connection.socket.remoteAddress), connection);
+    this.#costs.set(connection, cost);
     this.#options.onDelayed();
     this.#wakeLater();
     return false;
@@ -67,11 +68,8 @@ export class AuthThrottle {
 
   /** Removes a closed connection from the queue. */
   forget(connection: ClientConnection): void {
-    const client = clientKeyOf(connection.socket.remoteAddress);
-    const queue = this.#waiting.get(client);
-    queue?.delete(connection);
-    if (queue?.size === 0) this.#waiting.delete(client);
-    if (this.#waiting.size > 0) return;
+    this.#waiting.delete(clientKeyOf(connection.socket.remoteAddress), connection);
+    if (!this.#waiting.isEmpty) return;
     this.#timer?.cancel();
     this.#timer = null;
   }
@@ -87,27 +85,17 @@ export class AuthThrottle {
     return true;
   }
 
-  #fill(nowMs: number): void {
-    const { bytesPerSecond } = this.#options;
-    const newTokens = ((nowMs - this.#filledMs) * bytesPerSecond) / 1000;
-    this.#tokens = Math.min(this.#tokens + newTokens, BURST_SECONDS * bytesPerSecond);
-    this.#filledMs = nowMs;
-  }
-
   #wakeLater(): void {
-    if (this.#timer !== null || this.#waiting.size === 0) return;
+    if (this.#timer !== null || this.#waiting.isEmpty) return;
     const { clock, bytesPerSecond } = this.#options;
-    const delayMs = Math.floor((Math.max(-this.#tokens, 0) * 1000) / bytesPerSecond) + 1;
+    const delayMs = Math.floor((Math.max(-this.#bucket.tokens, 0) * 1000) / bytesPerSecond) + 1;
     this.#timer = clock.setTimer(delayMs, () => {
       this.#timer = null;
-      this.#fill(clock.monotonicMs());
-      for (const [client, queue] of this.#waiting) {
-        if (this.#tokens <= 0) break;
-        const [connection, cost] = queue.entries().next().value ?? unreachable("a queued address has a connection");
-        this.#tokens -= cost;
-        queue.delete(connection);
-        this.#waiting.delete(client);
-        if (queue.size > 0) this.#waiting.set(client, queue);
+      this.#bucket.refill(clock.monotonicMs());
+      while (this.#bucket.tokens > 0) {
+        const connection = this.#waiting.shift();
+        if (connection === undefined) break;
+        this.#bucket.take(this.#costs.get(connection) ?? unreachable("a waiting connection has a cost"));
         this.#woken.add(connection);
         this.#options.wake(connection);
       }
