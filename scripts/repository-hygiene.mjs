@@ -110,6 +110,17 @@ const rules = [
     badExample: ["packages/server/src/tree/a.ts", 'type A = import("../service/index.ts").Database;'],
   },
   {
+    message:
+      "one of our errors is recognized by its name: use `instanceof`, or `hasErrorName` if the class is not loaded",
+    files: productSource,
+    find: (content) =>
+      [...content.matchAll(/\bname [!=]== "(\w+Error)"/g)].flatMap(([comparison, name]) =>
+        // The client's AbortError shares its name with those of Node.js and browsers.
+        classFiles.has(name) && name !== "AbortError" ? [comparison] : [],
+      ),
+    badExample: ["packages/server/src/tree/a.ts", 'if (error.name === "StorageError") return;'],
+  },
+  {
     message: "two classes have the same name: give one of them a more specific name",
     files: productSource,
     find: (content, path) =>

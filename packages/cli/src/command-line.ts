@@ -1,6 +1,7 @@
 // Connects commander to the command handlers. The commands and their options are declared in definitions/.
 
 import type { Writable } from "node:stream";
+import { UsageError } from "@vivarium/core/base";
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import { ExitCode } from "./exit-code.ts";
 import type { Terminal } from "./terminal.ts";
@@ -41,10 +42,7 @@ export interface Invocation {
 /** Runs a command and returns its exit code. */
 export type Handler = (invocation: Invocation) => Promise<number>;
 
-/** Invalid arguments. The message is printed without a stack trace, and the process exits with code 2. */
-export class UsageError extends Error {
-  override readonly name = "UsageError";
-}
+export { UsageError };
 
 /** A commander command whose handler is imported on demand, so that no command pays for loading the others. */
 export class LazyCommand extends Command {

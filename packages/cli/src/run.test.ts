@@ -4,7 +4,9 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { DirectoryLockedError } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "@vivarium/server/internal/config";
+import { StorageError } from "@vivarium/server/internal/storage";
 import type { ServerHandle, StartServer } from "./commands/server/server-command.ts";
 import { run } from "./run.ts";
 import { FakeTerminal } from "./testing/fake-terminal.ts";
@@ -135,13 +137,13 @@ test("each startup failure has its exit code and a one-line message without a st
       /nowhere\)\. Correct clientPortAddress, the part of the server line/,
     ],
     [withCode("cannot listen for other servers on a:1", { name: "PeerListenError" }), 14, /other servers on a:1/],
-    [withCode("/d is in use by process 1", { name: "DirectoryLockedError" }), 3, /\/d is in use by process 1/],
-    [withCode("/d: no. Do this.", { name: "StorageError", cause: denied }), 3, /\/d: no\. Do this\./],
-    [withCode("/d/version-2: missing.", { name: "StorageError", file: "/d/version-2" }), 3, /missing/],
-    [withCode("/d/log.1: broken.", { name: "StorageError", file: "/d/version-2/log.1" }), 10, /log\.1: broken/],
-    [withCode("full", { name: "StorageError", cause: withCode("", { code: "ENOSPC" }) }), 75, /full/],
-    [withCode("quota", { name: "StorageError", cause: withCode("", { code: "EDQUOT" }) }), 75, /quota/],
-    [withCode("failing", { name: "StorageError", cause: withCode("", { code: "EIO" }) }), 10, /failing/],
+    [new DirectoryLockedError("/d", "process 1"), 3, /\/d is in use by process 1/],
+    [new StorageError("/d", "no", "Do this.", denied), 3, /\/d: no\. Do this\./],
+    [new StorageError("/d/version-2", "missing", "Do this."), 3, /missing/],
+    [new StorageError("/d/version-2/log.1", "broken", "Do this."), 10, /log\.1: broken/],
+    [new StorageError("/d", "full", "Do this.", withCode("", { code: "ENOSPC" })), 75, /full/],
+    [new StorageError("/d", "quota", "Do this.", withCode("", { code: "EDQUOT" })), 75, /quota/],
+    [new StorageError("/d", "failing", "Do this.", withCode("", { code: "EIO" })), 10, /failing/],
     [new ConfigError([{ file: "z", line: 1, key: "k", message: "m", hint: "H." }]), 2, /z:1: k: m\. H\./],
   ];
   for (const [error, code, text] of cases) {
@@ -160,7 +162,7 @@ test("an unexpected error is reported as a bug, with its stack trace", async () 
 });
 
 test("a fatal server error determines the exit code", async () => {
-  const fault = withCode("/d/log.1: fsync failed. Check the disk.", { name: "StorageError" });
+  const fault = new StorageError("/d/log.1", "fsync failed", "Check the disk.");
   const { terminal, done } = command(["server"], async () => {
     return { address: { host: "::", port: 1 }, stop: async () => {}, stopped: Promise.reject(fault) };
   });
@@ -200,7 +202,7 @@ test("an error during shutdown determines the exit code", async () => {
   const server = stoppable({ host: "::", port: 1 });
   const { terminal, done } = command(["server"], async () => {
     setImmediate(() => terminal.signal("SIGTERM"));
-    return { ...server, stop: async () => Promise.reject(withCode("cannot flush", { name: "StorageError" })) };
+    return { ...server, stop: async () => Promise.reject(new StorageError("/d", "cannot flush", "Do this.")) };
   });
   assert.equal(await done, 10);
   assert.match(terminal.errors, /cannot flush/);

@@ -1,3 +1,5 @@
+import type { ClientOptionError } from "@vivarium/client";
+import { ExpectedError, hasErrorName, UsageError } from "@vivarium/core/base";
 import { type Invocation, parseCommandLine } from "./command-line.ts";
 import type { StartServer } from "./commands/server/server-command.ts";
 import { createProgram } from "./definitions/program.ts";
@@ -16,12 +18,6 @@ export interface RunOptions extends Pick<Invocation, "terminal" | "version" | "p
  * has already escaped and redacted.
  */
 export const LOGGING_COMMANDS = new Set(["server", "ensemble", "gateway"]);
-
-/** Errors that mean invalid arguments. The client throws the second for a malformed connect string or chroot. */
-const USAGE_ERRORS = new Set(["UsageError", "ClientOptionError"]);
-
-/** Errors that are reported without a stack trace. They are matched by name, so that their modules need not be loaded. */
-const EXPECTED_ERRORS = new Set([...USAGE_ERRORS, "StorageError", "DirectoryLockedError"]);
 
 /** The variables through which zkCli.sh gets system properties. Without them, the shell does not load the code that reads them. */
 const JAVA_VARIABLES = [
@@ -50,9 +46,12 @@ export async function run(options: RunOptions): Promise<number> {
   try {
     return await handler({ ...options, line, terminal, args: rest, run: (other) => run({ ...options, args: other }) });
   } catch (error) {
-    if (!(error instanceof Error && (EXPECTED_ERRORS.has(error.name) || "syscall" in error))) throw error;
+    // The client throws a ClientOptionError for a malformed connect string or chroot.
+    const isUsageError = error instanceof UsageError || hasErrorName<ClientOptionError>(error, "ClientOptionError");
+    if (!(isUsageError || error instanceof ExpectedError || (error instanceof Error && "syscall" in error)))
+      throw error;
     guarded.printError(`vivarium ${line.command.join(" ")}: ${systemErrorMessage(error)}\n`);
-    return USAGE_ERRORS.has(error.name) ? ExitCode.invalidInvocation : ExitCode.unexpected;
+    return isUsageError ? ExitCode.invalidInvocation : ExitCode.unexpected;
   }
 }
 

@@ -1,3 +1,4 @@
+import { UsageError } from "@vivarium/core/base";
 import type { ACL } from "@vivarium/core/protocol";
 import type { Entry } from "./entry.ts";
 
@@ -46,7 +47,4 @@ export interface TreeStore {
 }
 
 /** A refusal, or a report of an incomplete operation. The message is meant for the user. */
-export class TreeSyncError extends Error {
-  /** The command line recognizes errors that need no stack trace by this name. */
-  override readonly name = "UsageError";
-}
+export class TreeSyncError extends UsageError {}

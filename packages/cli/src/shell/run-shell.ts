@@ -1,5 +1,7 @@
 import type { Readable } from "node:stream";
 import { ClientOptionError } from "@vivarium/client";
+import { hasErrorName } from "@vivarium/core/base";
+import type { ConfigError } from "@vivarium/server/internal/config";
 import { commands } from "./commands/index.ts";
 import { ConnectFailures } from "./connect-failures.ts";
 import { Connection } from "./connection.ts";
@@ -50,16 +52,12 @@ export async function runShell(options: RunShellOptions): Promise<number> {
     }
     return await runNonInteractive(invocation, options);
   } catch (error) {
-    // ConfigError is matched by name, so that its module is loaded only for Java properties.
-    if (
-      !(
-        error instanceof ShellUsageError ||
-        error instanceof ClientOptionError ||
-        (error as Error).name === "ConfigError"
-      )
-    )
-      throw error;
-    errors.write(`vivarium shell: ${(error as Error).message}\n`);
+    const isInvalidInvocation =
+      error instanceof ShellUsageError ||
+      error instanceof ClientOptionError ||
+      hasErrorName<ConfigError>(error, "ConfigError");
+    if (!isInvalidInvocation) throw error;
+    errors.write(`vivarium shell: ${error.message}\n`);
     return INVALID_INVOCATION;
   }
 }

@@ -4,7 +4,7 @@
  */
 export { ADVICE, adviceFor } from "./advice.ts";
 export { type BatchLimits, batches } from "./batches.ts";
-export { errorMessage, errorStack, toError } from "./errors.ts";
+export { ExpectedError, errorMessage, errorStack, hasErrorName, toError, UsageError } from "./errors.ts";
 export { Fifo } from "./fifo.ts";
 export { hexDumpRows } from "./hex-dump.ts";
 export { type InternalSizes, internalSizes, setInternalSizes } from "./internal-sizes.ts";

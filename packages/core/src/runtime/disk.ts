@@ -1,3 +1,5 @@
+import { ExpectedError } from "../base/index.ts";
+
 /** How {@link Disk.open} opens a file. */
 export const OpenMode = {
   /** An existing file, for reading. */
@@ -91,7 +93,7 @@ export interface Disk {
   lock(directory: string, holder: string): Promise<DiskLock>;
 }
 
-export class DirectoryLockedError extends Error {
+export class DirectoryLockedError extends ExpectedError {
   override readonly name = "DirectoryLockedError";
   readonly directory: string;
   /** The lock's holder, if known, such as "process 4711: vivarium server, port 2181". */

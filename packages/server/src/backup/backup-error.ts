@@ -1,7 +1,9 @@
+import { ExpectedError } from "@vivarium/core/base";
+
 /**
  * A backup could not be taken, read or restored. The message states the problem and what to do. Nothing was changed.
  */
-export class BackupError extends Error {
+export class BackupError extends ExpectedError {
   override readonly name: string = "BackupError";
   /** The message without its advice. */
   readonly problem: string;

@@ -6,6 +6,7 @@
 export { isHostName } from "./dial.ts";
 export { ElectionTransport } from "./election-transport.ts";
 export { dialLeader } from "./learner-dialer.ts";
+export type { PeerListenError } from "./listen-for-peers.ts";
 export { listenWithRetry, UNLIMITED_ATTEMPTS } from "./listen-with-retry.ts";
 export { PacketReader, SKIPPED_IDENTITIES } from "./packet-reader.ts";
 export type { PacketStream } from "./packet-stream.ts";

@@ -34,7 +34,7 @@ export interface ListenForPeersOptions {
 }
 
 /** An address in this server's server.N line cannot be bound. */
-class PeerListenError extends Error {
+export class PeerListenError extends Error {
   override readonly name = "PeerListenError";
 
   constructor(addressText: string, cause: Error) {

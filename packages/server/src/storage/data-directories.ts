@@ -110,7 +110,6 @@ async function lock(disk: Disk, directory: string, holder: string): Promise<Disk
   try {
     return await disk.lock(directory, holder);
   } catch (error) {
-    if (error instanceof Error && error.name === "DirectoryLockedError") throw error;
     throw storageErrorFrom(error, directory, "locking the directory");
   }
 }

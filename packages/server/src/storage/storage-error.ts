@@ -1,10 +1,10 @@
-import { isProgrammingError } from "@vivarium/core/base";
+import { ExpectedError, isProgrammingError } from "@vivarium/core/base";
 
 /**
  * A disk operation failed or a file is invalid. The server stops on this error, because its in-memory state may no
  * longer match the disk. The message names the file, the problem and the remedy.
  */
-export class StorageError extends Error {
+export class StorageError extends ExpectedError {
   override readonly name = "StorageError";
   readonly file: string;
 
@@ -28,14 +28,12 @@ const ADVICE_BY_CODE: Record<string, string> = {
 };
 
 /**
- * Wraps an operating system error in a StorageError with advice for the operator. StorageErrors and programming errors
- * are returned unchanged.
+ * Wraps an operating system error in a StorageError with advice for the operator. Programming errors are returned
+ * unchanged. So are errors that have their own advice, such as those of a backup that is read through a `Disk`.
  */
 export function storageErrorFrom(error: unknown, file: string, operation: string): Error {
-  const { code = "", message, name } = error as Error & { code?: string };
-  if (error instanceof StorageError || isProgrammingError(error)) return error as Error;
-  // Backups and remote servers are read through the Disk interface too, and their errors have their own advice.
-  if (name === "BackupError") return error as Error;
+  const { code = "", message } = error as Error & { code?: string };
+  if (error instanceof ExpectedError || isProgrammingError(error)) return error as Error;
   const advice = ADVICE_BY_CODE[code] ?? "Check this path and its disk, then start the server again";
   return new StorageError(file, `${operation} failed: ${message}`, `${advice}.`.replace(/\.\.$/, "."), error);
 }

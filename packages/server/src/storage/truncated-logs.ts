@@ -6,7 +6,7 @@ import { fileChunks } from "./file-chunks.ts";
 import { logHeader } from "./log-parts.ts";
 import { type TornTail, tailText } from "./log-tail.ts";
 import { shortenFile } from "./shorten-file.ts";
-import { storageErrorFrom } from "./storage-error.ts";
+import { StorageError, storageErrorFrom } from "./storage-error.ts";
 import { isZero } from "./torn-tail.ts";
 import { LOG_HEADER_BYTES } from "./txn-log-format.ts";
 
@@ -31,7 +31,7 @@ export async function truncateTail(tail: TornTail, options: TruncateTailOptions)
     (error: Error) => {
       const failure = storageErrorFrom(error, join(dataLogDir, TRUNCATED_LOGS_DIRECTORY), "saving the end of the log");
       // A full disk often causes the incomplete record. Failing to save only that record should not prevent startup.
-      if (tail.intact !== null || failure.name !== "StorageError") throw failure;
+      if (tail.intact !== null || !(failure instanceof StorageError)) throw failure;
       return `; the removed bytes could not be kept (${error.message})`;
     },
   );

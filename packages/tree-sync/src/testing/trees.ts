@@ -1,5 +1,6 @@
 /** Builds sources and live trees from the syntax of tree files. */
 import assert from "node:assert/strict";
+import { UsageError } from "@vivarium/core/base";
 import type { Change, Source } from "../changes.ts";
 import { aclEntryText, type Entry } from "../entry.ts";
 import { entriesOf } from "../tree-file.ts";
@@ -23,7 +24,7 @@ export const changeText = (change: Change): string =>
 
 /** Checks that an error is meant for the user, and has this message. */
 export const refusal = (message: RegExp) => (error: Error) => {
-  assert.equal(error.name, "UsageError", error.stack);
+  assert.ok(error instanceof UsageError, error.stack);
   assert.match(error.message, message);
   return true;
 };

@@ -166,8 +166,8 @@ async function readClientTls(line: CommandLine, config: ServerConfig, onWarning:
   try {
     return await statusTlsFor(config, { line, environment: process.env, onWarning });
   } catch (error) {
-    if ((error as Error).name !== "UsageError") throw error;
-    onWarning(`Warning: the server cannot be queried over TLS: ${(error as Error).message} ${TLS_ADVICE}`);
+    if (!(error instanceof UsageError)) throw error;
+    onWarning(`Warning: the server cannot be queried over TLS: ${error.message} ${TLS_ADVICE}`);
     return undefined;
   }
 }

@@ -3,7 +3,7 @@
 import { NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { SESSION_PASSWORD_ADVICE } from "@vivarium/server/internal/service";
-import { listSnapshots, readEpochs, readSessionSecret } from "@vivarium/server/internal/storage";
+import { listSnapshots, readEpochs, readSessionSecret, StorageError } from "@vivarium/server/internal/storage";
 import { couldNotCheck, type Diagnosis, type Finding } from "./finding.ts";
 import type { ServerInfo } from "./query-servers.ts";
 
@@ -36,8 +36,8 @@ export async function examineStoredPasswords(snapshots: string, config?: Session
       advisories: evidence === undefined ? [] : [predictablePasswordsFinding(snapshots, [evidence])],
     };
   } catch (error) {
-    if ((error as Error).name !== "StorageError") throw error;
-    return couldNotCheck(`The session secret was not checked: ${(error as Error).message}`);
+    if (!(error instanceof StorageError)) throw error;
+    return couldNotCheck(`The session secret was not checked: ${error.message}`);
   }
 }
 

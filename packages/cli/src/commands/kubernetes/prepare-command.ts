@@ -1,7 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CLUSTER_ID_BYTES } from "@vivarium/core/protocol";
-import { createLogger, type Logger, NodeClock, NodeDisk, textFormat } from "@vivarium/core/runtime";
+import {
+  createLogger,
+  DirectoryLockedError,
+  type Logger,
+  NodeClock,
+  NodeDisk,
+  textFormat,
+} from "@vivarium/core/runtime";
 import { parseProperties } from "@vivarium/server/internal/config";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
@@ -142,9 +149,9 @@ class Preparation {
       await provideCredentials(this.#paths, this.#api, secretPath);
       return await this.#volume.whileLocked(() => this.#start.takeStep(config));
     } catch (error) {
-      const isTemporary = error instanceof KubernetesApiError || (error as Error).name === "DirectoryLockedError";
+      const isTemporary = error instanceof KubernetesApiError || error instanceof DirectoryLockedError;
       if (!isTemporary) throw error;
-      return { action: "wait", reason: (error as Error).message };
+      return { action: "wait", reason: error.message };
     }
   }
 

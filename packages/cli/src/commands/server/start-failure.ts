@@ -1,5 +1,10 @@
 import { basename } from "node:path";
+import type { ClientOptionError } from "@vivarium/client";
+import { hasErrorName } from "@vivarium/core/base";
+import { DirectoryLockedError } from "@vivarium/core/runtime";
 import { ConfigError, formatProblem } from "@vivarium/server/internal/config";
+import type { PeerListenError } from "@vivarium/server/internal/quorum-transport";
+import { StorageError } from "@vivarium/server/internal/storage";
 import { UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { platformHints } from "../../platform-hints.ts";
@@ -27,15 +32,15 @@ export function describeFailure(error: unknown, platform = process.platform): Fa
     return { exitCode: ExitCode.invalidInvocation, lines, expected: true };
   }
   if (!(error instanceof Error)) return { exitCode: ExitCode.unexpected, lines: [String(error)], expected: false };
-  // Match by name, so that errors are recognised even if two copies of a package are installed.
-  if (error.name === "ClientOptionError") return expected(ExitCode.invalidInvocation, error.message);
-  if (error.name === "DirectoryLockedError") return expected(ExitCode.dataDirectory, error.message);
-  if (error.name === "StorageError") {
+  if (hasErrorName<ClientOptionError>(error, "ClientOptionError"))
+    return expected(ExitCode.invalidInvocation, error.message);
+  if (error instanceof DirectoryLockedError) return expected(ExitCode.dataDirectory, error.message);
+  if (error instanceof StorageError) {
     const code = codeOf(error.cause);
     const isDirectoryError = code === undefined ? isVersionDirectoryError(error) : directoryCodes.has(code);
     return expected(isDirectoryError ? ExitCode.dataDirectory : ExitCode.storage, error.message);
   }
-  if (error.name === "PeerListenError") return expected(ExitCode.electionPort, error.message);
+  if (hasErrorName<PeerListenError>(error, "PeerListenError")) return expected(ExitCode.electionPort, error.message);
   if ((error as NodeJS.ErrnoException).syscall === "uv_cwd")
     return expected(ExitCode.unexpected, systemErrorMessage(error));
   const listening = describeListenFailure(error, platform);
@@ -44,8 +49,8 @@ export function describeFailure(error: unknown, platform = process.platform): Fa
 }
 
 /** Whether the storage error is about the version-2 directory itself, not a file in it. */
-function isVersionDirectoryError(error: Error): boolean {
-  return "file" in error && typeof error.file === "string" && basename(error.file) === "version-2";
+function isVersionDirectoryError(error: StorageError): boolean {
+  return basename(error.file) === "version-2";
 }
 
 function expected(exitCode: ExitCode, line: string): Failure {

@@ -1,6 +1,6 @@
 import { fourLetterWord } from "@vivarium/client";
 import { loadConfig } from "@vivarium/server/internal/startup";
-import type { Invocation } from "../../command-line.ts";
+import { type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { clientEnvironment } from "../environment/client-properties.ts";
 import { systemPropertiesIn } from "../environment/jvm-flags.ts";
@@ -37,7 +37,7 @@ export async function statusCommand({ line, terminal }: Invocation): Promise<Exi
     terminal.print(`${mode ?? (await explainNotServing(config.dataDir, response.trim()))}\n`);
     return mode === undefined ? ExitCode.unexpected : ExitCode.ok;
   } catch (error) {
-    if ((error as Error).name === "UsageError") throw error;
+    if (error instanceof UsageError) throw error;
     return reportFailure("status", error, terminal);
   }
 }

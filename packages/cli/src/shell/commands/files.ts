@@ -1,3 +1,4 @@
+import { ExpectedError } from "@vivarium/core/base";
 import { NodeDisk } from "@vivarium/core/runtime";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { notice, value } from "../results/result.ts";
@@ -56,7 +57,7 @@ const snapshot = command({
 });
 
 function rethrowAsUsageError(error: Error): never {
-  throw error.name === "StorageError" || "code" in error ? new ShellUsageError(error.message) : error;
+  throw error instanceof ExpectedError || "code" in error ? new ShellUsageError(error.message) : error;
 }
 
 /** Read-only commands for the data files of a Vivarium or Apache ZooKeeper server. The server need not be running. */
