@@ -1,5 +1,5 @@
 import { ADVICE, errorMessage } from "@vivarium/core/base";
-import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
+import { CONFIG_PATH, ErrorCode, parentOf } from "@vivarium/core/protocol";
 import { BadArgumentsError, ConnectionLossError, requestError } from "./errors.ts";
 import type { ErrorSource, Request } from "./request.ts";
 
@@ -27,8 +27,6 @@ const REQUIREMENTS: Readonly<Record<string, string>> = {
 };
 
 const CREATES: readonly string[] = ["create", "createContainer", "createTTL", "createIfAbsent"];
-
-const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/")) || "/";
 
 /** The permission that an operation needs in the node's own ACL. */
 const PERMISSIONS: Readonly<Record<string, string>> = {

@@ -1,5 +1,6 @@
 import { batches } from "@vivarium/core/base";
 import type { ACL, CreateMode, Stat } from "@vivarium/core/protocol";
+import { parentOf } from "@vivarium/core/protocol";
 import type { CallOptions, ConsistencyOptions } from "./call-options.ts";
 import { childPath } from "./child-path.ts";
 import {
@@ -242,7 +243,7 @@ export async function deleteSubtree(zk: TreeDeleteClient, root: string, options:
     if (next.done === true) {
       tasks.pop();
       if (tasks.length > 0 || lastPath === root) continue;
-      tasks.push(taskOfPaths("list", [lastPath.slice(0, lastPath.lastIndexOf("/")) || "/"]));
+      tasks.push(taskOfPaths("list", [parentOf(lastPath)]));
       continue;
     }
     const paths = next.value;

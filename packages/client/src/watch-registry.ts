@@ -1,4 +1,4 @@
-import { AddWatchMode, type Stat, WatcherType } from "@vivarium/core/protocol";
+import { AddWatchMode, parentOf, type Stat, WatcherType } from "@vivarium/core/protocol";
 import type { CallerContext } from "./caller-context.ts";
 import type { GapEvent, NodeEvent } from "./watch-event.ts";
 import type { WatchPosition } from "./watch-position.ts";
@@ -162,7 +162,7 @@ export class WatchRegistry {
   persistentWatchersOf(type: NodeEvent["type"], path: string): PersistentWatcher[] {
     const watchers = [...watchersAt(this.#persistent, path)];
     if (type === "childrenChanged" || this.#recursive.size === 0) return watchers;
-    for (let ancestor = path; ; ancestor = ancestor.slice(0, ancestor.lastIndexOf("/")) || "/") {
+    for (let ancestor = path; ; ancestor = parentOf(ancestor)) {
       for (const watcher of watchersAt(this.#recursive, ancestor)) watchers.push(watcher);
       if (ancestor === "/") return watchers;
     }

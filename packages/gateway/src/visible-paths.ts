@@ -1,4 +1,5 @@
 import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
+import { parentOf } from "@vivarium/core/protocol";
 import { BATCH_SIZE } from "./walk.ts";
 
 /**
@@ -42,5 +43,3 @@ async function mayListNearest(zk: ZooKeeper, path: string): Promise<boolean> {
   }
   return isAllowed;
 }
-
-const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/")) || "/";

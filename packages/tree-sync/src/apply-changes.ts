@@ -1,7 +1,7 @@
 import { type BatchLimits, batches, toError } from "@vivarium/core/base";
-import { type ACL, OPEN_ACL_UNSAFE, Perms } from "@vivarium/core/protocol";
+import { type ACL, OPEN_ACL_UNSAFE, Perms, parentOf } from "@vivarium/core/protocol";
 import { byPath, type Change, type NodeChange, resumes } from "./changes.ts";
-import { grants, parentOf, sameAcl } from "./entry.ts";
+import { grants, sameAcl } from "./entry.ts";
 import { raiseSequence } from "./sequences.ts";
 import { asTemporary } from "./temporary-acl.ts";
 import { type NodeStat, type TreeStore, TreeSyncError, type Write } from "./tree-store.ts";

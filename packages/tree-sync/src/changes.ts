@@ -1,5 +1,5 @@
-import { isSpecialPath, Perms } from "@vivarium/core/protocol";
-import { absolutePath, type Entry, grants, hasMaskedHash, parentOf, sameAcl, sameData, withParents } from "./entry.ts";
+import { isSpecialPath, Perms, parentOf } from "@vivarium/core/protocol";
+import { absolutePath, type Entry, grants, hasMaskedHash, sameAcl, sameData, withParents } from "./entry.ts";
 import type { LiveEntry, LiveTree } from "./live-tree.ts";
 import { preserveRoot, type RootOptions } from "./preserve-root.ts";
 import { impliedSequence, nextSequenceOf } from "./sequences.ts";

@@ -30,9 +30,6 @@ export function relativePath(root: string, path: string): string {
   return root === "/" ? path : path.slice(root.length);
 }
 
-/** The parent of an absolute path. */
-export const parentOf = (path: string): string => parentPath(path) || "/";
-
 /** Adds an entry for each parent that `entries` only implies: the one in `existing`, or else an empty one. */
 export function withParents(
   entries: ReadonlyMap<string, Entry>,

@@ -1,5 +1,5 @@
-import { PROC_PATH } from "@vivarium/core/protocol";
-import { type Entry, isInside, type Lifetime, parentOf, relativePath } from "./entry.ts";
+import { PROC_PATH, parentOf } from "@vivarium/core/protocol";
+import { type Entry, isInside, type Lifetime, relativePath } from "./entry.ts";
 import { mayBeSequential, nextSequenceOf } from "./sequences.ts";
 import type { NodeStat, TreeStore } from "./tree-store.ts";
 

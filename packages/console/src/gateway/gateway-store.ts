@@ -1,4 +1,4 @@
-import { type ACL, permsOf, permsText } from "@vivarium/core/protocol";
+import { type ACL, parentOf, permsOf, permsText } from "@vivarium/core/protocol";
 import { type NodeStat, type TreeStore, toBase64, type Write } from "@vivarium/tree-sync";
 import { formatCount } from "../components/format.ts";
 import { showCount, type Task } from "../components/task.ts";
@@ -12,7 +12,6 @@ import {
   multi,
   nameOf,
   type Operation,
-  parentOf,
   readAcl,
   readNode,
   writeAcl,

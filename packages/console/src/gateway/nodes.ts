@@ -78,7 +78,6 @@ export function endpointUrl(kind: string, path: string): string {
 }
 
 export const childOf = (parent: string, name: string): string => `${parent === "/" ? "" : parent}/${name}`;
-export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/")) || "/";
 export const nameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
 export async function readNode(path: string, signal?: AbortSignal): Promise<Node> {

@@ -1,10 +1,12 @@
 /** Dialogs that create, copy, move and delete znodes. */
+
+import { parentOf } from "@vivarium/core/protocol";
 import { useEffect, useState } from "preact/hooks";
 import { Dialog } from "../components/dialog.tsx";
 import { formatCount } from "../components/format.ts";
 import { notify } from "../components/notices.tsx";
 import type { Task } from "../components/task.ts";
-import { childOf, createNode, parentOf } from "../gateway/nodes.ts";
+import { childOf, createNode } from "../gateway/nodes.ts";
 import { goToNode } from "../router.ts";
 import { NewAclField, OWN_ACL, useNewAcl } from "./new-acl.tsx";
 import { copySubtree, deleteSubtrees, MAX_PREVIEW_NAMES, type SubtreeSummary, summarizeSubtree } from "./subtree.ts";

@@ -1,9 +1,9 @@
 /** Chooses the ACL of new znodes. ZooKeeper does not inherit ACLs, so a child of a protected znode would be open. */
-import { pathProblem } from "@vivarium/core/protocol";
+import { parentOf, pathProblem } from "@vivarium/core/protocol";
 import { useState } from "preact/hooks";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
-import { type AclEntry, parentOf, readAcl } from "../gateway/nodes.ts";
+import { type AclEntry, readAcl } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { permissionsText } from "./acl-panel.tsx";

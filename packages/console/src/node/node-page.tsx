@@ -1,8 +1,8 @@
+import { parentOf } from "@vivarium/core/protocol";
 import { Copy, Download, History as HistoryIcon, Plus, RefreshCw, Trash2, Upload } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { openDialog } from "../components/dialog.tsx";
 import { Loading } from "../components/loading.tsx";
-import { parentOf } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { RecipePanel } from "../recipes/recipe-panel.tsx";

@@ -1,7 +1,8 @@
+import { parentOf } from "@vivarium/core/protocol";
 import { formatCount } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
-import { endpointUrl, nameOf, parentOf } from "../gateway/nodes.ts";
+import { endpointUrl, nameOf } from "../gateway/nodes.ts";
 import { request } from "../gateway/request.ts";
 import { linkTo, linkToNode } from "../router.ts";
 

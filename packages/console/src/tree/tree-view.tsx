@@ -1,4 +1,5 @@
 import { signal, useSignalEffect } from "@preact/signals";
+import { parentOf } from "@vivarium/core/protocol";
 import { ChevronRight } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
 import { Loading } from "../components/loading.tsx";
@@ -138,7 +139,7 @@ function onKey(event: KeyboardEvent, path: string): void {
     Home: () => goTo(0),
     End: () => goTo(outline.rows - 1),
     ArrowRight: () => (row.isOpen ? goTo(index + 1) : toggle(row)),
-    ArrowLeft: () => (row.isOpen && path !== "/" ? toggle(row) : goToNode(path.slice(0, path.lastIndexOf("/")) || "/")),
+    ArrowLeft: () => (row.isOpen && path !== "/" ? toggle(row) : goToNode(parentOf(path))),
     Enter: () => toggle(row),
     " ": () => toggleSelection(path),
   };

@@ -53,7 +53,12 @@ function isForbiddenUnit(unit: number): boolean {
   );
 }
 
-/** Returns the parent's path. For "/x" it returns "", which names the root just as "/" does. */
+/** Returns the path of a node's parent. For "/x", and for the root itself, it returns "/". */
+export function parentOf(path: string): string {
+  return parentPath(path) || "/";
+}
+
+/** Like {@link parentOf}, but returns "" for the root, as the data tree and relative paths name it. */
 export function parentPath(path: string): string {
   return path.slice(0, path.lastIndexOf("/"));
 }

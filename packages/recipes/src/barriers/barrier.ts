@@ -7,10 +7,10 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { checkOptions, copyAcl, type OptionNames, withDeadline } from "@vivarium/client/internal";
+import { checkOptions, copyAcl, type OptionNames, parentOf, withDeadline } from "@vivarium/client/internal";
 import { checkAcl, checkRecipeArguments } from "../core/arguments.ts";
 import { KeyedMutex } from "../core/keyed-mutex.ts";
-import { aclOption, checkChroot, parentOf, withParent } from "../core/parents.ts";
+import { aclOption, checkChroot, withParent } from "../core/parents.ts";
 import { perClient } from "../core/per-client.ts";
 import { until } from "../core/until.ts";
 

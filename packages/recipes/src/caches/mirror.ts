@@ -6,10 +6,17 @@ import {
   type WatchEvent,
   type ZooKeeper,
 } from "@vivarium/client";
-import { Deadline, isSessionReplaced, NO_TIMEOUT, onAuthAdded, retryInSession } from "@vivarium/client/internal";
+import {
+  Deadline,
+  isSessionReplaced,
+  NO_TIMEOUT,
+  onAuthAdded,
+  parentOf,
+  retryInSession,
+} from "@vivarium/client/internal";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
-import { checkChroot, parentOf } from "../core/parents.ts";
+import { checkChroot } from "../core/parents.ts";
 import { BusyNodes } from "./busy-nodes.ts";
 import type { CacheOptions } from "./cache-options.ts";
 import type { NodeChange } from "./changes/differences.ts";

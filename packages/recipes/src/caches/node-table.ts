@@ -1,4 +1,5 @@
 import type { Stat } from "@vivarium/client";
+import { parentOf } from "@vivarium/client/internal";
 import { type Column, GROWTH, resized } from "./columns.ts";
 
 /** A cached node, with the Stat fields that cannot change without a watch event. */
@@ -161,7 +162,3 @@ export class NodeTable<T> {
 const FIRST = 1;
 const NEXT = 2;
 const PREVIOUS = 3;
-
-function parentOf(path: string): string {
-  return path.slice(0, path.lastIndexOf("/")) || "/";
-}

@@ -1,5 +1,5 @@
 import type { NodeEvent, Stat } from "@vivarium/client";
-import { parentOf } from "../core/parents.ts";
+import { parentOf } from "@vivarium/client/internal";
 
 export interface ReadResult<T> {
   readonly data: T | undefined;

@@ -1,7 +1,7 @@
 import { type Data, NoAuthError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { copyAcl, type Deadline, withDeadline } from "@vivarium/client/internal";
+import { copyAcl, type Deadline, parentOf, withDeadline } from "@vivarium/client/internal";
 import { checkJournalOptions, JOURNAL_RETRIES, type JournalOptions } from "../core/journal.ts";
-import { createParent, parentOf, withParent } from "../core/parents.ts";
+import { createParent, withParent } from "../core/parents.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
 
 /** Writes the nodes of a configuration or of feature flags. */

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { acl, NoAuthError, worldACL, type ZooKeeper } from "@vivarium/client";
+import { parentOf } from "@vivarium/client/internal";
 import type { TestServer } from "@vivarium/testkit";
 import { AtomicLong, changes, type JournalOptions, RateLimiter, TreeCache, transact } from "../index.ts";
 import { recipeTest, unresolvedWriteTest } from "../testing/recipe-test.ts";
 import { isMarker } from "./journal.ts";
-import { parentOf } from "./parents.ts";
 
 const PRIVATE = [acl("auth", "")];
 const KAZOO = { format: "kazoo" } as const;

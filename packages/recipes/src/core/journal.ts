@@ -33,6 +33,7 @@ import {
   markMayHaveHappened,
   NO_TIMEOUT,
   type OptionNames,
+  parentOf,
   pathProblem,
   REPORT_QUOTA,
   retry,
@@ -41,7 +42,7 @@ import {
 import { checkAcl, describeValue } from "./arguments.ts";
 import type { ErrorSource } from "./background-errors.ts";
 import { type Marker, type MarkerPlace, markerPlace, markerPoolOf } from "./markers.ts";
-import { type ParentOptions, parentOf, withParent } from "./parents.ts";
+import { type ParentOptions, withParent } from "./parents.ts";
 import { commitWithPrefix, type TransactionBuilder } from "./transaction-prefix.ts";
 
 export { isMarker } from "./markers.ts";

@@ -9,7 +9,7 @@ import {
   UnimplementedError,
   type ZooKeeper,
 } from "@vivarium/client";
-import { type Deadline, NO_TIMEOUT, REPORT_QUOTA, retry, SEND_ONCE } from "@vivarium/client/internal";
+import { type Deadline, NO_TIMEOUT, parentOf, REPORT_QUOTA, retry, SEND_ONCE } from "@vivarium/client/internal";
 import { MissingChrootError } from "./errors.ts";
 
 /**
@@ -29,11 +29,6 @@ export interface ParentOptions {
   data?: Data | undefined;
   /** Ends the retries, and the wait of `withParent`. A pending create continues in the background. Default: no limit. */
   deadline?: Deadline | undefined;
-}
-
-/** Returns the parent of a path other than the root. */
-export function parentOf(path: string): string {
-  return path.slice(0, path.lastIndexOf("/")) || "/";
 }
 
 /** Returns an `acl` option in the form of create options. */

@@ -16,6 +16,7 @@ import {
   Deadline,
   markMayHaveHappened,
   type OptionNames,
+  parentOf,
   retry,
   withDeadline,
 } from "@vivarium/client/internal";
@@ -29,7 +30,7 @@ import {
   Journal,
   type JournalOptions,
 } from "../core/journal.ts";
-import { parentOf, withParent } from "../core/parents.ts";
+import { withParent } from "../core/parents.ts";
 import { type WatchingReader, watchResults } from "../core/until.ts";
 import { Contention } from "../transactions/contention.ts";
 import { ReadSet } from "../transactions/read-set.ts";

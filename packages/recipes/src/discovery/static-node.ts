@@ -1,9 +1,9 @@
 import { type CallOptions, RequestError, type Stat, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { Deadline, markMayHaveHappened } from "@vivarium/client/internal";
+import { Deadline, markMayHaveHappened, parentOf } from "@vivarium/client/internal";
 import { linkedAbortController, untilAborted } from "../core/abort.ts";
 import { RecipeError } from "../core/errors.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
-import { aclOption, type ParentOptions, parentOf, withParent } from "../core/parents.ts";
+import { aclOption, type ParentOptions, withParent } from "../core/parents.ts";
 import type { NodeOwner, PersistentNodeOptions } from "../groups/persistent-node.ts";
 import { readAfterSync, reconcile } from "../groups/reconcile.ts";
 

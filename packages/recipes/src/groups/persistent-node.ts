@@ -18,6 +18,7 @@ import {
   Deadline,
   isClientTerminated,
   markMayHaveHappened,
+  parentOf,
   withDeadline,
 } from "@vivarium/client/internal";
 import { checkRecipeArguments } from "../core/arguments.ts";
@@ -26,7 +27,7 @@ import { cleanUpInBackground } from "../core/clean-up.ts";
 import { nullIfMissing, RecipeError } from "../core/errors.ts";
 import { KeyedMutex } from "../core/keyed-mutex.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
-import { aclOption, createParent, type ParentOptions, parentOf } from "../core/parents.ts";
+import { aclOption, createParent, type ParentOptions } from "../core/parents.ts";
 import { checkNodeData, checkNodeOptions } from "./node-options.ts";
 import { isRetried, readAfterSync, reconcile } from "./reconcile.ts";
 

@@ -14,6 +14,7 @@ import {
   copyData,
   Deadline,
   isClientTerminated,
+  parentOf,
   registerErrors,
 } from "@vivarium/client/internal";
 import { untilAborted } from "../core/abort.ts";
@@ -22,7 +23,7 @@ import { type BackgroundOptions, type ErrorSource, reportError } from "../core/b
 import { cleanUpInBackground } from "../core/clean-up.ts";
 import { nullIfMissing, RecipeError } from "../core/errors.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
-import { aclOption, parentOf, withParent } from "../core/parents.ts";
+import { aclOption, withParent } from "../core/parents.ts";
 import { checkNodeData, checkNodeOptions } from "./node-options.ts";
 import { readAfterSync, reconcile } from "./reconcile.ts";
 

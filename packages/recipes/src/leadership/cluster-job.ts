@@ -8,6 +8,7 @@ import {
   isClientTerminated,
   isTransient,
   type OptionNames,
+  parentOf,
   retry,
   WAIT_OPTIONS,
 } from "@vivarium/client/internal";
@@ -16,7 +17,7 @@ import { checkFunction, checkRecipeArguments, describeValue } from "../core/argu
 import { type ErrorSource, reportCallbackError } from "../core/background-errors.ts";
 import { RecipeError } from "../core/errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
-import { parentOf, withParent } from "../core/parents.ts";
+import { withParent } from "../core/parents.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { ServerClock } from "../core/server-clock.ts";
 import { runTask } from "../core/task-runner.ts";

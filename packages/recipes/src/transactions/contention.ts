@@ -1,7 +1,6 @@
 import { RequestError, type ZooKeeper } from "@vivarium/client";
-import { type Deadline, ignoring, NO_TIMEOUT } from "@vivarium/client/internal";
+import { type Deadline, ignoring, NO_TIMEOUT, parentOf } from "@vivarium/client/internal";
 import type { JournalOptions } from "../core/journal.ts";
-import { parentOf } from "../core/parents.ts";
 import { Ticket, writerQueuePath } from "./writer-queue.ts";
 
 /** How long the result of a probe is reused. On a fast network, most writes therefore need no additional request. */

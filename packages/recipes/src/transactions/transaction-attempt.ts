@@ -14,13 +14,21 @@ import {
   type Stat,
   type Transaction,
 } from "@vivarium/client";
-import { checkOptions, copyAcl, type Deadline, ignoring, pathProblem, SEND_ONCE } from "@vivarium/client/internal";
+import {
+  checkOptions,
+  copyAcl,
+  type Deadline,
+  ignoring,
+  parentOf,
+  pathProblem,
+  SEND_ONCE,
+} from "@vivarium/client/internal";
 import { checkAcl, checkCodec, describeValue } from "../core/arguments.ts";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
 import { nullIfMissing, RecipeError } from "../core/errors.ts";
 import { isMarker, Journal, type JournalAttempt, type JournalOptions, NOT_APPLIED } from "../core/journal.ts";
-import { aclOption, parentOf } from "../core/parents.ts";
+import { aclOption } from "../core/parents.ts";
 import type { Contention } from "./contention.ts";
 import type { OptimisticTransaction } from "./optimistic-transaction.ts";
 import { ReadSet } from "./read-set.ts";

@@ -21,6 +21,7 @@ import {
   Deadline,
   markMayHaveHappened,
   type OptionNames,
+  parentOf,
   pathProblem,
   registerErrors,
   withDeadline,
@@ -28,7 +29,7 @@ import {
 import { checkAcl, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { nullIfMissing, RecipeError } from "../core/errors.ts";
-import { aclOption, checkChroot, parentOf, withParent } from "../core/parents.ts";
+import { aclOption, checkChroot, withParent } from "../core/parents.ts";
 import { until, type WatchingReader } from "../core/until.ts";
 import { ReadSet } from "./read-set.ts";
 

@@ -28,9 +28,9 @@ import {
   type Timer,
   type ZooKeeper,
 } from "@vivarium/client";
-import { Deadline, ignoring, isTransient, NO_TIMEOUT, retry, SEND_ONCE } from "@vivarium/client/internal";
+import { Deadline, ignoring, isTransient, NO_TIMEOUT, parentOf, retry, SEND_ONCE } from "@vivarium/client/internal";
 import { KeyedMutex } from "../core/keyed-mutex.ts";
-import { aclOption, parentOf } from "../core/parents.ts";
+import { aclOption } from "../core/parents.ts";
 import { perClient } from "../core/per-client.ts";
 import { until, type WatchingReader } from "../core/until.ts";
 

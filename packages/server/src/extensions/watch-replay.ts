@@ -8,7 +8,7 @@ import {
   GetEventsResponse,
   type Id,
   Perms,
-  parentPath,
+  parentOf,
   REPLY_HEADER_BYTES,
   type ReplayedEvent,
   ReplayStatus,
@@ -139,7 +139,7 @@ class PageScan {
     const events: ReplayedEvent[] = [];
     if (this.#watched.hasNode(path) && this.#couldRead(path, record.aclId)) events.push({ zxid, type, path });
     if (type === EventType.NodeDataChanged) return events;
-    const parent = parentPath(path) || "/";
+    const parent = parentOf(path);
     if (this.#watched.hasChildrenOf(parent) && this.#couldRead(parent, record.parentAclId))
       events.push({ zxid, type: EventType.NodeChildrenChanged, path: parent });
     return events;

@@ -185,7 +185,8 @@ function newNode({ zxid, data, owner }: { zxid: Zxid; data: string; owner: bigin
   return { data, czxid: zxid, mzxid: zxid, pzxid: zxid, version: 0, cversion: 0, owner, childCount: 0 };
 }
 
-function parentOf(path: string): string {
+/** The checkers have their own copy, so that they do not share a bug with the code that they check. */
+export function parentOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/")) || "/";
 }
 

@@ -1,10 +1,11 @@
 import type { NodeEvent } from "@vivarium/client";
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
+import { parentOf } from "../checkers/model.ts";
 import { violation } from "../checkers/violation.ts";
 import type { WatchEntry, WatchRecord } from "./calls.ts";
 import type { ZxidByCall } from "./check-outcomes.ts";
-import { nodeAt, parentOf } from "./expected-result.ts";
+import { nodeAt } from "./expected-result.ts";
 
 type ExpectedEvent = NodeEvent & { zxid: Zxid };
 

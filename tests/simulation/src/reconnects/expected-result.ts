@@ -2,6 +2,7 @@ import { ErrorCode, type Stat, type Zxid } from "@vivarium/core/protocol";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import type { CommittedTxn } from "../checkers/committed-txn.ts";
 import type { ModelNode } from "../checkers/model.ts";
+import { parentOf } from "../checkers/model.ts";
 import type { Part } from "./calls.ts";
 
 /** What a write does if it is executed at some point of the committed history. */
@@ -44,10 +45,6 @@ export function statOf(node: ModelNode, history: CommittedHistory): Stat {
     numChildren: node.childCount,
     pzxid,
   };
-}
-
-export function parentOf(path: string): string {
-  return path.slice(0, path.lastIndexOf("/")) || "/";
 }
 
 const SEQUENCE_DIGITS = 10;

@@ -1,14 +1,6 @@
 import { readFileSync } from "node:fs";
 import { type ClientOptions, NoNodeError, RequestError, ZooKeeper } from "@vivarium/client";
-import {
-  type ACL,
-  type Id,
-  Perms,
-  parentPath,
-  pathProblem,
-  READ_ACL_UNSAFE,
-  ROLES_PATH,
-} from "@vivarium/core/protocol";
+import { type ACL, type Id, Perms, parentOf, pathProblem, READ_ACL_UNSAFE, ROLES_PATH } from "@vivarium/core/protocol";
 import { Roles, RolesError } from "@vivarium/server/internal/tree";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
@@ -56,7 +48,7 @@ async function check(
 ): Promise<void> {
   const roles = rolesOverride ?? (await rolesOf(zk));
   const acl = await aclOf(zk, path);
-  const parent = parentPath(path) || "/";
+  const parent = parentOf(path);
   const parentAcl = path === "/" ? undefined : await aclOf(zk, parent);
   let decisions: Decision[] = [];
   if (acl !== undefined) {

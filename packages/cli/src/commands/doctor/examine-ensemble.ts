@@ -10,7 +10,7 @@ import {
 } from "@vivarium/client";
 import { parseConnectString, viewMembers } from "@vivarium/client/internal";
 import { adviceFor, escapeControls } from "@vivarium/core/base";
-import { formatHostAndPort } from "@vivarium/core/protocol";
+import { formatHostAndPort, parentOf } from "@vivarium/core/protocol";
 import { ForeignNodeError, inspectLocks } from "@vivarium/recipes";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { compareMembers, diagnoseComparison } from "./compare-members.ts";
@@ -203,7 +203,7 @@ async function examineTree(zk: ZooKeeper, limit: number): Promise<Diagnosis> {
     for (const { path, stat, children } of next.value) {
       survey.add({ path, dataBytes: stat.dataLength, counters: countersOf(stat), children });
       // Collect the paths that may be locks: a lock's holder and waiters each have an ephemeral sequential node.
-      if (stat.ephemeralOwner !== 0n && /\d{10}$/.test(path)) parents.add(path.slice(0, path.lastIndexOf("/")) || "/");
+      if (stat.ephemeralOwner !== 0n && /\d{10}$/.test(path)) parents.add(parentOf(path));
     }
   }
   const notes = next.value

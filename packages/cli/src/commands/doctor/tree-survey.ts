@@ -1,4 +1,4 @@
-import { baseName, parentPath } from "@vivarium/core/protocol";
+import { baseName, parentOf } from "@vivarium/core/protocol";
 import { type Counters, counterFindings } from "./counter-findings.ts";
 import { bytesText, type Finding, plural } from "./finding.ts";
 
@@ -34,7 +34,7 @@ export class TreeSurvey {
     this.#highCounters.push(...counterFindings(path, node.counters));
     if (dataBytes >= WARNING_RATIO * this.#maxBufferBytes) this.#large.push(node);
     if (children !== undefined) for (const name of children) this.#addChild(path, name);
-    else if (path !== "/") this.#addChild(parentPath(path) || "/", baseName(path));
+    else if (path !== "/") this.#addChild(parentOf(path), baseName(path));
   }
 
   #addChild(parent: string, name: string): void {

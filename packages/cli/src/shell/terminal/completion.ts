@@ -1,6 +1,6 @@
 import { readdir } from "node:fs/promises";
 import { type ChildListing, childPath } from "@vivarium/client";
-import { parentPath } from "@vivarium/core/protocol";
+import { parentOf } from "@vivarium/core/protocol";
 import type { Command } from "../commands/command.ts";
 import type { Argument, ArgumentType } from "../commands/parameters.ts";
 import { escapeForTerminal, quoted, type Token, tokenize } from "../language/tokens.ts";
@@ -94,7 +94,7 @@ async function nodesFrom(shell: CommandShell, typed: string, { text }: Token): P
   let names: string[];
   try {
     // The added name makes the folder a complete path.
-    parent = parentPath(shell.resolve(`${folder}name`)) || "/";
+    parent = parentOf(shell.resolve(`${folder}name`));
     names = await namesStartingWith(shell.zk.listChildren(parent, options), start);
   } catch {
     // Offer nothing if the client is disconnected, or the parent is invalid or does not exist.

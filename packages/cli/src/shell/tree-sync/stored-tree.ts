@@ -1,4 +1,4 @@
-import { PROC_PATH } from "@vivarium/core/protocol";
+import { PROC_PATH, parentOf } from "@vivarium/core/protocol";
 import type { NodeEntry } from "@vivarium/server/internal/data-files";
 import {
   type Entry,
@@ -80,7 +80,7 @@ async function sequencesOf(nodes: NodeBatches): Promise<Map<string, number>> {
       // Unlike the cversion that clients see, the stored one counts only creates.
       const { cversion: sequence, pzxid, czxid } = stat;
       if (sequence > 0) parents.set(path, { sequence, pzxid, children: 0, hasSequential: false });
-      const parent = path === "/" ? undefined : parents.get(path.slice(0, path.lastIndexOf("/")) || "/");
+      const parent = path === "/" ? undefined : parents.get(parentOf(path));
       if (parent === undefined) continue;
       parent.children++;
       parent.hasSequential ||= mayBeSequential(path);

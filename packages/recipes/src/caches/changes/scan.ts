@@ -1,7 +1,7 @@
 import { type CallOptions, childPath, NoNodeError, NotReadOnlyError, type ZooKeeper } from "@vivarium/client";
-import { ignoring, retryInSession } from "@vivarium/client/internal";
+import { ignoring, parentOf, retryInSession } from "@vivarium/client/internal";
 import { isMarker } from "../../core/markers.ts";
-import { checkChroot, parentOf } from "../../core/parents.ts";
+import { checkChroot } from "../../core/parents.ts";
 import { allChildren } from "../all-children.ts";
 import type { NodeZxids } from "./change-tracker.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { json, type WaitOptions, worldACL, type ZooKeeper } from "@vivarium/client";
-import { parentOf } from "../../core/parents.ts";
+import { parentOf } from "@vivarium/client/internal";
 import { type OptimisticTransaction, type TransactOptions, TwoPhaseCommit, transact } from "../../index.ts";
 import { type AnyEntry, type Context, defineEntry } from "../entry.ts";
 import { countIncrements } from "../sweep/requirements.ts";
