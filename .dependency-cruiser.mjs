@@ -92,7 +92,7 @@ const layers = {
     ],
     rollback: ["config", "zab", "storage", "data-files", "service", "startup"],
   },
-  "packages/recipes": { caches: [] },
+  "packages/recipes": { locking: [], caches: [] },
   "packages/cli": { shell: [], "load-generator": [] },
   benchmarks: { budgets: [], comparison: [] },
 };

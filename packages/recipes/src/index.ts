@@ -29,7 +29,6 @@ export {
 export { Configuration, type ConfigurationOptions, type Rollout } from "./configuration/configuration.ts";
 export { type FeatureFlag, FeatureFlags, type FeatureFlagsOptions } from "./configuration/feature-flags.ts";
 export type { BackgroundOptions } from "./core/background-errors.ts";
-export type { Contender } from "./core/contender.ts";
 export {
   EvictedError,
   ForeignNodeError,
@@ -40,10 +39,6 @@ export {
   RecipeError,
 } from "./core/errors.ts";
 export type { JournalOptions } from "./core/journal.ts";
-export type { LockHandle, LockHandleOptions } from "./core/lock-handle.ts";
-export type { LockOptions } from "./core/lock-internals.ts";
-export { LOCK_CHANNEL, type LockTrace } from "./core/lock-trace.ts";
-export type { NodeNameFormat } from "./core/node-names.ts";
 export { AtomicLong } from "./counters/atomic-long.ts";
 export { AtomicValue, type AtomicValueOptions } from "./counters/atomic-value.ts";
 export type { CounterOptions } from "./counters/counter-options.ts";
@@ -74,6 +69,15 @@ export type { Election } from "./leadership/election.ts";
 export type { HealthCheckOptions } from "./leadership/health-gate.ts";
 export { LeaderLatch } from "./leadership/leader-latch.ts";
 export { type LeaderOptions, LeaderSelector, type LeaderTask } from "./leadership/leader-selector.ts";
+export {
+  type Contender,
+  LOCK_CHANNEL,
+  type LockHandle,
+  type LockHandleOptions,
+  type LockOptions,
+  type LockTrace,
+  type NodeNameFormat,
+} from "./locking/index.ts";
 export type { AcquireOptions, FairLock } from "./locks/fair-lock.ts";
 export {
   type DeadlockParticipant,

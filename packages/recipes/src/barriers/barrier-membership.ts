@@ -2,10 +2,8 @@ import type { WaitOptions } from "@vivarium/client";
 import { type Deadline, NO_TIMEOUT, retryIgnoringNoNode, withDeadline } from "@vivarium/client/internal";
 import { reportError } from "../core/background-errors.ts";
 import { awaitCleanUp } from "../core/clean-up.ts";
-import type { LockHandle } from "../core/lock-handle.ts";
-import { compareSequence, type Member } from "../core/node-names.ts";
 import { until } from "../core/until.ts";
-import type { WaitQueue } from "../core/wait-queue.ts";
+import { compareSequence, type LockHandle, type Member, type WaitQueue } from "../locking/index.ts";
 
 /** Identifies the members of one round. */
 export interface Round {

@@ -9,14 +9,20 @@ import {
   withDeadline,
 } from "@vivarium/client/internal";
 import { withStop } from "../core/abort.ts";
-import { takeOwnNode } from "../core/acquire.ts";
 import { checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
-import { DEFAULT_HOLDER } from "../core/contender.ts";
 import { EvictedError, NotHeldError } from "../core/errors.ts";
-import { checkLockOptions, type LockOptions } from "../core/lock-internals.ts";
-import { compareSequence, type Member, NodeNames } from "../core/node-names.ts";
 import { until } from "../core/until.ts";
-import { type OwnNode, WaitQueue } from "../core/wait-queue.ts";
+import {
+  checkLockOptions,
+  compareSequence,
+  DEFAULT_HOLDER,
+  type LockOptions,
+  type Member,
+  NodeNames,
+  type OwnNode,
+  takeOwnNode,
+  WaitQueue,
+} from "../locking/index.ts";
 import { BarrierMembership, type Round } from "./barrier-membership.ts";
 
 export const MEMBER_NAMES = new NodeNames({ curator: { member: "member-" } });

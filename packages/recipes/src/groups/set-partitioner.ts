@@ -2,16 +2,14 @@ import { type ACL, childPath, SessionExpiredError, type WaitOptions, type ZooKee
 import { bindToCaller, copyAcl } from "@vivarium/client/internal";
 import { ChildrenCache } from "../caches/index.ts";
 import { isCancellation, linkedAbortController, pause, untilAborted } from "../core/abort.ts";
-import { type LockMode, nearestPredecessor } from "../core/acquire.ts";
 import { checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { EvictedError } from "../core/errors.ts";
-import type { LockHandle } from "../core/lock-handle.ts";
-import { LockInternals } from "../core/lock-internals.ts";
 import { retryDelayMs } from "../core/retry-delay.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { TaskRunner } from "../core/task-runner.ts";
+import { type LockHandle, LockInternals, type LockMode, nearestPredecessor } from "../locking/index.ts";
 import { assignedItems } from "./assignment.ts";
 import { checkNodeOptions } from "./node-options.ts";
 import { PersistentNode } from "./persistent-node.ts";

@@ -1,5 +1,5 @@
 import { childPath } from "@vivarium/client";
-import { compareSequence } from "../core/node-names.ts";
+import { compareSequence } from "../locking/index.ts";
 import { type ContenderKind, parseContender } from "../locks/contender-kinds.ts";
 import { countHolders } from "../locks/holder-count.ts";
 import {

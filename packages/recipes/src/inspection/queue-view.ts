@@ -1,5 +1,5 @@
 import { CodecError, childPath, NoAuthError, type ZooKeeper } from "@vivarium/client";
-import { compareSequence } from "../core/node-names.ts";
+import { compareSequence } from "../locking/index.ts";
 import { isDeadLetterName, parseDeadLetter } from "../queues/dead-letters.ts";
 import { unwrap } from "../queues/entry-body.ts";
 import { type Entry, inOrder, parseAnyEntry } from "../queues/entry-names.ts";

@@ -1,6 +1,6 @@
 import { CodecError, childPath, NoAuthError, type ZooKeeper } from "@vivarium/client";
-import { NodeNames } from "../core/node-names.ts";
 import { instanceCodec, type ServiceInstance } from "../discovery/service-instance.ts";
+import { NodeNames } from "../locking/index.ts";
 import {
   type ChildrenSample,
   describeFirst,

@@ -1,10 +1,16 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { type LockMode, nearestPredecessor } from "../core/acquire.ts";
-import { type Contender, contenderAt } from "../core/contender.ts";
-import type { LockHandle } from "../core/lock-handle.ts";
-import { LockInternals, type LockOptions } from "../core/lock-internals.ts";
-import { compareSequence, type RecipeNames } from "../core/node-names.ts";
 import { type WatchingReader, watchResults } from "../core/until.ts";
+import {
+  type Contender,
+  compareSequence,
+  contenderAt,
+  type LockHandle,
+  LockInternals,
+  type LockMode,
+  type LockOptions,
+  nearestPredecessor,
+  type RecipeNames,
+} from "../locking/index.ts";
 
 /** Distinguishes the election of a latch from that of a selector. */
 export interface ElectionKind {

@@ -4,7 +4,7 @@ import { untilAborted } from "../core/abort.ts";
 import { checkFunction } from "../core/arguments.ts";
 import { callListener, type ErrorSource } from "../core/background-errors.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
-import type { LockHandle } from "../core/lock-handle.ts";
+import type { LockHandle } from "../locking/index.ts";
 import type { ElectionKind } from "./election.ts";
 import { type LeaderOptions, LeaderSelector } from "./leader-selector.ts";
 

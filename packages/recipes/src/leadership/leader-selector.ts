@@ -4,11 +4,10 @@ import { isCancellation, linkedAbortController, pause } from "../core/abort.ts";
 import { checkFunction, checkRecipeArguments } from "../core/arguments.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { EvictedError, NotHeldError } from "../core/errors.ts";
-import type { LockHandle } from "../core/lock-handle.ts";
-import { LOCK_OPTIONS, type LockOptions } from "../core/lock-internals.ts";
 import { retryDelayMs } from "../core/retry-delay.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { TaskRunner } from "../core/task-runner.ts";
+import { LOCK_OPTIONS, type LockHandle, type LockOptions } from "../locking/index.ts";
 import { CANDIDATE, Election, type ElectionKind } from "./election.ts";
 import { type HealthCheckOptions, HealthGate } from "./health-gate.ts";
 

@@ -1,8 +1,8 @@
 /** Recognizes the nodes of every recipe that has holders, in any format, by the names that the recipes themselves define. */
 import { MEMBER_NAMES } from "../barriers/double-barrier.ts";
-import { type Member, type NodeNameFormat, NodeNames, type RecipeNames } from "../core/node-names.ts";
 import { LATCH } from "../leadership/leader-latch.ts";
 import { SELECTOR } from "../leadership/leader-selector.ts";
+import { type Member, type NodeNameFormat, NodeNames, type RecipeNames } from "../locking/index.ts";
 import { parseAnyEntry } from "../queues/entry-names.ts";
 import { MUTEX_NAMES } from "./mutex.ts";
 import { READ_WRITE_NAMES } from "./read-write-lock.ts";

@@ -1,11 +1,7 @@
 import type { WaitOptions } from "@vivarium/client";
 import { type Deadline, WAIT_OPTIONS } from "@vivarium/client/internal";
-import type { LockMode } from "../core/acquire.ts";
 import { describeValue } from "../core/arguments.ts";
-import type { Contender } from "../core/contender.ts";
-import { LockHandle } from "../core/lock-handle.ts";
-import type { LockInternals } from "../core/lock-internals.ts";
-import type { WaitQueue } from "../core/wait-queue.ts";
+import { type Contender, LockHandle, type LockInternals, type LockMode, type WaitQueue } from "../locking/index.ts";
 import { Lock } from "./lock.ts";
 
 /** Options for acquiring a {@link FairLock}. */

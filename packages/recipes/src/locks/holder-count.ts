@@ -1,6 +1,6 @@
 /** Tells the holders of any recipe from its waiters. */
 import { type CallOptions, childPath, NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
-import { compareSequence } from "../core/node-names.ts";
+import { compareSequence } from "../locking/index.ts";
 import { parseContender } from "./contender-kinds.ts";
 import { SEMAPHORE_NODES } from "./semaphore.ts";
 

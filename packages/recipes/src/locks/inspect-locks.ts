@@ -1,9 +1,7 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { type OptionNames, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
-import { type Contender, contendersOf } from "../core/contender.ts";
-import { type Member, NodeNames } from "../core/node-names.ts";
-import { WaitQueue } from "../core/wait-queue.ts";
+import { type Contender, contendersOf, type Member, NodeNames, WaitQueue } from "../locking/index.ts";
 import { isOwnershipName } from "../queues/claim.ts";
 import { type ContenderKind, parseContender } from "./contender-kinds.ts";
 import { countHolders, semaphoreMutexOf } from "./holder-count.ts";

@@ -4,7 +4,7 @@ import { withStop } from "../core/abort.ts";
 import { checkFunction } from "../core/arguments.ts";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
-import type { LockHandle } from "../core/lock-handle.ts";
+import type { LockHandle } from "../locking/index.ts";
 
 /**
  * The base class of {@link Mutex}, {@link Semaphore}, {@link MultiLock} and the halves of a {@link ReadWriteLock}.

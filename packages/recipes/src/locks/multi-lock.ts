@@ -4,9 +4,7 @@ import { linkedAbortController } from "../core/abort.ts";
 import { describeValue } from "../core/arguments.ts";
 import type { ErrorSource } from "../core/background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
-import { guarded } from "../core/guarded.ts";
-import type { LockHandle } from "../core/lock-handle.ts";
-import { LOCK_OPTIONS, LockInternals, type LockOptions } from "../core/lock-internals.ts";
+import { guarded, LOCK_OPTIONS, type LockHandle, LockInternals, type LockOptions } from "../locking/index.ts";
 import { Lock } from "./lock.ts";
 import { EXCLUSIVE, MUTEX_NAMES } from "./mutex.ts";
 

@@ -1,8 +1,13 @@
 import type { ZooKeeper } from "@vivarium/client";
 import { checkOptions } from "@vivarium/client/internal";
-import { type LockMode, nearestPredecessor } from "../core/acquire.ts";
-import { LOCK_OPTIONS, LockInternals, type LockOptions } from "../core/lock-internals.ts";
-import type { RecipeNames } from "../core/node-names.ts";
+import {
+  LOCK_OPTIONS,
+  LockInternals,
+  type LockMode,
+  type LockOptions,
+  nearestPredecessor,
+  type RecipeNames,
+} from "../locking/index.ts";
 import { FairLock } from "./fair-lock.ts";
 
 export const MUTEX_NAMES: RecipeNames<"lock"> = {

@@ -9,12 +9,18 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { checkOptions, type Deadline, markMayHaveHappened, withDeadline } from "@vivarium/client/internal";
-import { nearestPredecessor, takeOwnNode } from "../core/acquire.ts";
 import { NotHeldError } from "../core/errors.ts";
-import type { LockHandle } from "../core/lock-handle.ts";
-import { LOCK_OPTIONS, LockInternals, type LockOptions } from "../core/lock-internals.ts";
-import { digitsOf, type RecipeNames } from "../core/node-names.ts";
-import type { OwnNode } from "../core/wait-queue.ts";
+import {
+  digitsOf,
+  LOCK_OPTIONS,
+  type LockHandle,
+  LockInternals,
+  type LockOptions,
+  nearestPredecessor,
+  type OwnNode,
+  type RecipeNames,
+  takeOwnNode,
+} from "../locking/index.ts";
 import { checkHandle, FairLock } from "./fair-lock.ts";
 
 type Kind = "read" | "write";

@@ -7,13 +7,18 @@ import {
   registerErrors,
   WAIT_OPTIONS,
 } from "@vivarium/client/internal";
-import type { BlockingRule } from "../core/acquire.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
-import type { Contender } from "../core/contender.ts";
 import { RecipeError } from "../core/errors.ts";
-import type { LockHandle } from "../core/lock-handle.ts";
-import { LOCK_OPTIONS, LockInternals, type LockOptions } from "../core/lock-internals.ts";
-import { compareSequence, type RecipeNames } from "../core/node-names.ts";
+import {
+  type BlockingRule,
+  type Contender,
+  compareSequence,
+  LOCK_OPTIONS,
+  type LockHandle,
+  LockInternals,
+  type LockOptions,
+  type RecipeNames,
+} from "../locking/index.ts";
 import { Lock } from "./lock.ts";
 import { EXCLUSIVE, MUTEX_NAMES } from "./mutex.ts";
 

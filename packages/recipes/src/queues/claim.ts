@@ -24,9 +24,9 @@ import {
 } from "@vivarium/client/internal";
 import { cleanUpInBackground } from "../core/clean-up.ts";
 import { NotHeldError, nullIfMissing, RecipeError } from "../core/errors.ts";
-import { LockHandle } from "../core/lock-handle.ts";
 import { aclOption, createParent, MAX_PARENT_CREATIONS, type ParentOptions, withParent } from "../core/parents.ts";
 import { withIndex } from "../core/transaction-prefix.ts";
+import { LockHandle } from "../locking/index.ts";
 import { createDeadLetter, describeFailure } from "./dead-letters.ts";
 import type { Entry } from "./entry-names.ts";
 import { aclForMove, type EntryStore, readNode } from "./entry-store.ts";

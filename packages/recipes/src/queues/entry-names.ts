@@ -17,7 +17,7 @@
  * @see Curator's DistributedQueue, DistributedIdQueue, DistributedPriorityQueue and DistributedDelayQueue, and
  *   kazoo/recipe/queue.py
  */
-import { compareSequence, type Member } from "../core/node-names.ts";
+import { compareSequence, type Member } from "../locking/index.ts";
 
 /** The node layout of a queue: that of Curator, kazoo's `LockingQueue`, or Apache ZooKeeper's bundled recipes. */
 export type QueueFormat = "curator" | "kazoo" | "zookeeper";

@@ -9,10 +9,9 @@ import {
 } from "@vivarium/client";
 import { BULK, bulkOfSize, type Deadline } from "@vivarium/client/internal";
 import { ForeignNodeError, nullIfMissing, RecipeError } from "../core/errors.ts";
-import { NodeNames } from "../core/node-names.ts";
 import { aclOption, type ParentOptions } from "../core/parents.ts";
 import type { WatchingReader } from "../core/until.ts";
-import { WaitQueue } from "../core/wait-queue.ts";
+import { NodeNames, WaitQueue } from "../locking/index.ts";
 import { type Entry, type EntryLabel, inOrder, namePrefix, parseEntry } from "./entry-names.ts";
 import type { QueueSettings } from "./queue-options.ts";
 

@@ -2,7 +2,7 @@ import type { Transaction, WaitOptions } from "@vivarium/client";
 import { checkWaitOptions, type Deadline, withDeadline } from "@vivarium/client/internal";
 import { checkFunction } from "../core/arguments.ts";
 import { awaitCleanUp } from "../core/clean-up.ts";
-import { untilLost } from "../core/guarded.ts";
+import { untilLost } from "../locking/index.ts";
 import type { Claim } from "./claim.ts";
 
 /**

@@ -10,10 +10,9 @@ import {
 import { checkAcl, checkCodec, checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { ErrorSource } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
-import { DEFAULT_HOLDER } from "../core/contender.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
-import type { LockHandleOptions } from "../core/lock-handle.ts";
 import { ServerClock } from "../core/server-clock.ts";
+import { DEFAULT_HOLDER, type LockHandleOptions } from "../locking/index.ts";
 import { unwrap, wrap } from "./entry-body.ts";
 import type { EntryNames, QueueFormat } from "./entry-names.ts";
 import { SkippedEntries } from "./skipped-entries.ts";

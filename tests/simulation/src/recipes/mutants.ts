@@ -38,17 +38,17 @@ const WRONG_VIEW = /a cache matches the tree at its zxid|a cache says isCurrent 
 
 /** Disables fencing: a holder that has lost its lock keeps writing. */
 const UNGUARDED = {
-  file: "recipes/core/guarded.ts",
+  file: "recipes/locking/guarded.ts",
   from: "prefix.check(path)",
   to: 'prefix.check("/")',
   also: [
     {
-      file: "recipes/core/guarded.ts",
+      file: "recipes/locking/guarded.ts",
       from: "{ signal, ...limits }",
       to: "limits",
     },
     {
-      file: "recipes/core/lock-handle.ts",
+      file: "recipes/locking/lock-handle.ts",
       from: "if (this.#node.lost !== undefined) throw this.#node.lost;",
       to: "",
     },
@@ -63,14 +63,14 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "the client does not look for its node after losing the reply to a create",
-        file: "recipes/core/wait-queue.ts",
+        file: "recipes/locking/wait-queue.ts",
         from: "const result = await this.#find(prefix, request);",
         to: "const result = undefined;",
         fails: LEFT_BEHIND,
       },
       {
         bug: "an acquire that is canceled during the create leaks its node",
-        file: "recipes/core/wait-queue.ts",
+        file: "recipes/locking/wait-queue.ts",
         from: "({ ownNode }) => this.remove(ownNode)",
         to: "() => undefined",
         fails: LEFT_BEHIND,
@@ -89,12 +89,12 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a reader checks only its immediate predecessor",
-        file: "recipes/core/acquire.ts",
+        file: "recipes/locking/acquire.ts",
         from: "|| !blocks(member)) continue;",
         to: ") continue;",
         also: [
           {
-            file: "recipes/core/acquire.ts",
+            file: "recipes/locking/acquire.ts",
             from: "return nearest;",
             to: "return nearest !== null && blocks(nearest) ? nearest : null;",
           },
@@ -131,7 +131,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a waiter that gives up stays in the queue",
-        file: "recipes/core/acquire.ts",
+        file: "recipes/locking/acquire.ts",
         from: "queue.cleanUp(queue.remove(ownNode)); throw error;",
         to: "throw error;",
         fails: LEFT_BEHIND,
@@ -165,7 +165,7 @@ export const scenarios: readonly Scenario[] = [
         also: [
           ...UNGUARDED.also,
           {
-            file: "recipes/core/lock-handle.ts",
+            file: "recipes/locking/lock-handle.ts",
             from: 'if (this.#released !== undefined) throw new NotHeldError(this.path, "released");',
             to: "",
           },

@@ -169,7 +169,7 @@ async function partitionAfterIdleTime(): Promise<void> {
 
 const STOPS_AT_ONCE: Mutant = {
   bug: "a holder stops at every disconnection",
-  file: "recipes/core/lock-handle.ts",
+  file: "recipes/locking/lock-handle.ts",
   from: 'this.options.stopAt === "suspended"',
   to: "true",
   fails: /was aborted/,

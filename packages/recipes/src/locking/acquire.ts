@@ -6,12 +6,12 @@
  * client's current session can acquire. After a session is replaced, the waiter rejoins at the end of the queue.
  */
 import type { Deadline } from "@vivarium/client/internal";
-import { awaitCleanUpBriefly } from "./clean-up.ts";
-import { EvictedError } from "./errors.ts";
+import { awaitCleanUpBriefly } from "../core/clean-up.ts";
+import { EvictedError } from "../core/errors.ts";
+import { until, type WatchingReader } from "../core/until.ts";
 import { type HoldOptions, LockHandle } from "./lock-handle.ts";
 import { traceLock } from "./lock-trace.ts";
 import { compareSequence, type Member } from "./node-names.ts";
-import { until, type WatchingReader } from "./until.ts";
 import { type Joined, type JoinRequest, type OwnNode, pathsOf, type WaitQueue } from "./wait-queue.ts";
 
 /**

@@ -1,8 +1,8 @@
 import type { ACL, WaitOptions, ZooKeeper } from "@vivarium/client";
 import { type Deadline, type OptionNames, withDeadline } from "@vivarium/client/internal";
+import { checkAcl, checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
+import type { BackgroundOptions } from "../core/background-errors.ts";
 import { acquireInQueue, type LockMode } from "./acquire.ts";
-import { checkAcl, checkFunction, checkRecipeArguments, describeValue } from "./arguments.ts";
-import type { BackgroundOptions } from "./background-errors.ts";
 import { type Contender, contendersOf, DEFAULT_HOLDER } from "./contender.ts";
 import type { LockHandle, LockHandleOptions } from "./lock-handle.ts";
 import { type NodeNameFormat, NodeNames, type RecipeNames } from "./node-names.ts";

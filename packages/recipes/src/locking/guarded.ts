@@ -7,10 +7,10 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { ABORTED, checkWaitOptions } from "@vivarium/client/internal";
-import { linkedAbortController } from "./abort.ts";
-import { checkFunction } from "./arguments.ts";
-import { NotHeldError } from "./errors.ts";
-import { commitWithPrefix, type TransactionBuilder } from "./transaction-prefix.ts";
+import { linkedAbortController } from "../core/abort.ts";
+import { checkFunction } from "../core/arguments.ts";
+import { NotHeldError } from "../core/errors.ts";
+import { commitWithPrefix, type TransactionBuilder } from "../core/transaction-prefix.ts";
 
 /**
  * Commits a transaction only if all nodes in `lockPaths` still exist, and stops waiting when `lost` is aborted.

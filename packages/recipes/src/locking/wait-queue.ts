@@ -18,10 +18,10 @@ import {
   retry,
   retryIgnoringNoNode,
 } from "@vivarium/client/internal";
-import { type BackgroundOptions, type ErrorSource, reportError } from "./background-errors.ts";
-import { ForeignNodeError } from "./errors.ts";
+import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
+import { ForeignNodeError } from "../core/errors.ts";
+import { aclOption, checkChroot, createParent, MAX_PARENT_CREATIONS, type ParentOptions } from "../core/parents.ts";
 import { compareSequence, type Member, NodeNames } from "./node-names.ts";
-import { aclOption, checkChroot, createParent, MAX_PARENT_CREATIONS, type ParentOptions } from "./parents.ts";
 
 /** A caller that does not wait still outlasts a quota that is exceeded only for a moment. */
 const MAX_QUOTA_REFUSALS = 4;

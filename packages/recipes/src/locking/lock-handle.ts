@@ -14,9 +14,9 @@ import {
   runDetached,
   unconfirmedSleepMs,
 } from "@vivarium/client/internal";
-import { reportError } from "./background-errors.ts";
-import { awaitCleanUp, awaitCleanUpBriefly } from "./clean-up.ts";
-import { type LossReason, NotHeldError, RecipeError } from "./errors.ts";
+import { reportError } from "../core/background-errors.ts";
+import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
+import { type LossReason, NotHeldError, RecipeError } from "../core/errors.ts";
 import { guarded } from "./guarded.ts";
 import { traceLock } from "./lock-trace.ts";
 import { isRevocationRequest } from "./revocation.ts";
