@@ -113,7 +113,8 @@ export class FairPool<Entry> {
 
 const newest = <Entry>(entries: readonly Entry[]): Entry | undefined => entries.at(-1);
 
-function find<Entry>(entries: Iterable<Entry>, predicate: (entry: Entry) => boolean): Entry | undefined {
+/** Returns the first matching entry, without copying the entries. */
+export function find<Entry>(entries: Iterable<Entry>, predicate: (entry: Entry) => boolean): Entry | undefined {
   for (const entry of entries) if (predicate(entry)) return entry;
   return undefined;
 }

@@ -1,4 +1,4 @@
-import { FairPool } from "./fair-pool.ts";
+import { FairPool, find } from "./fair-pool.ts";
 
 export interface ConnectionPoolOptions {
   readonly maxConnections: number;
@@ -80,12 +80,12 @@ export class ConnectionPool<Connection> {
   }
 
   #victimFor(address: string): Connection | undefined {
-    const largest = [...this.#pool.largestClient()];
-    if (this.#options.alwaysAdmits) return this.#victimOf(largest);
+    const largest = this.#pool.largestClient();
+    if (this.#options.alwaysAdmits) return this.#victimOf([...largest]);
     const ownCount = this.#pool.countOf(address);
-    if (largest.length > ownCount + 1) return largest.find(this.#isIdle) ?? largest[0];
+    if (largest.size > ownCount + 1) return find(largest, this.#isIdle) ?? largest.values().next().value;
     // A client never takes a connection from one that has fewer.
-    const donor = [...this.#pool.largestClient(this.#isIdle)];
-    return donor.length >= ownCount ? donor.find(this.#isIdle) : undefined;
+    const donor = this.#pool.largestClient(this.#isIdle);
+    return donor.size >= ownCount ? find(donor, this.#isIdle) : undefined;
   }
 }

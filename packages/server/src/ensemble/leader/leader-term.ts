@@ -282,6 +282,7 @@ export class LeaderTerm implements Term {
       case "request":
       case "revalidate":
       case "touch":
+        // A leader that does not serve knows no sessions, so an answer could only tell a client that its own has ended.
         return this.#serving?.receive(output);
       case "drain":
         return this.server?.prepareHandover(output.forMs, () => this.#driver.input({ type: "drained" }));
