@@ -47,7 +47,8 @@ export const forNode = {
   metafile: true,
 };
 
-async function bundle() {
+/** Writes the bundle into a folder. `plugins` are esbuild plugins for the code of the command. */
+export async function bundleInto(folder, plugins = []) {
   const { build } = await import("esbuild");
   const { bundledLibraries, noticesOf, sbomOf, writeAuditProject } = await import("./third-party.mjs");
   const { metafile } = await build({
@@ -58,22 +59,27 @@ async function bundle() {
       join(packages, "cli", "dist", "load-generator", "prober-main.js"),
     ],
     entryNames: "[name]",
-    outdir: stagingDir,
+    outdir: folder,
     ...forNode,
+    plugins,
     splitting: true,
     sourcemap: "linked",
   });
-  for (const name of readdirSync(stagingDir)) if (name.endsWith(".js")) restoreConstants(join(stagingDir, name), root);
-  const consoleFolder = join(stagingDir, "console");
+  for (const name of readdirSync(folder)) if (name.endsWith(".js")) restoreConstants(join(folder, name), root);
+  const consoleFolder = join(folder, "console");
   const consoleMetafile = await bundleConsole(build, consoleFolder);
   // Browsers receive the console without the rest of the package, so it has its own notices.
   writeFileSync(join(consoleFolder, "third-party-notices.txt"), noticesOf(bundledLibraries(root, consoleMetafile)));
   await precompress(consoleFolder);
   const libraries = bundledLibraries(root, metafile, consoleMetafile);
   const product = JSON.parse(readFileSync(join(packages, "cli", "package.json"), "utf8"));
-  writeFileSync(join(stagingDir, "third-party-notices.txt"), noticesOf(libraries));
-  writeFileSync(join(stagingDir, "sbom.cdx.json"), sbomOf(product, libraries));
-  writeAuditProject(join(stagingDir, "audit"), libraries);
+  writeFileSync(join(folder, "third-party-notices.txt"), noticesOf(libraries));
+  writeFileSync(join(folder, "sbom.cdx.json"), sbomOf(product, libraries));
+  writeAuditProject(join(folder, "audit"), libraries);
+}
+
+async function bundle() {
+  await bundleInto(stagingDir);
   rmSync(outdir, { recursive: true, force: true });
   renameSync(stagingDir, outdir);
 }

@@ -21,6 +21,14 @@ function tool(name, ...args) {
 // These modules are imported late, because they need an installed package.
 const apiReport = () => import("./api-report.mjs");
 const docComments = () => import("./doc-comments.mjs");
+const mutants = () => import("@vivarium/test-support/mutants");
+
+const build = tool("tsc", "-b");
+/** The text patches of the tests apply to the built code. */
+async function patchProblems() {
+  const buildProblems = await build();
+  return buildProblems.length > 0 ? buildProblems : (await mutants()).editProblems();
+}
 
 const sourceFolders = typeScriptProjects.map((folder) => `${folder}/src`);
 /** The steps that need no build come first, so that their failures show within seconds. */
@@ -28,7 +36,8 @@ const steps = {
   lint: tool("biome", "check", "--error-on-warnings", "."),
   spelling: tool("cspell", "--no-progress", "--no-summary"),
   hygiene: hygieneProblems,
-  types: tool("tsc", "-b"),
+  types: build,
+  patches: patchProblems,
   javascript: javaScriptTypeProblems,
   docComments: async () => (await docComments()).docCommentProblems(),
   docExamples: async () => (await docComments()).docExampleProblems(),

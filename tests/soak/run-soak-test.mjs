@@ -6,8 +6,9 @@ import { recipePartners } from "../interop/clients.mjs";
 import { run } from "../interop/lib/command.mjs";
 import { Cluster, IDS } from "./cluster.mjs";
 import { FAULTS } from "./faults.mjs";
+import { installCommand } from "./install-command.mjs";
 import { Load } from "./load.mjs";
-import { installCommand, NEAR_LIMITS } from "./patches.mjs";
+import { NEAR_LIMITS } from "./patches.mjs";
 import { Timeline } from "./timeline.mjs";
 import { checkEqualTrees, readTree } from "./trees.mjs";
 import { MIN_SAMPLES, trendOf } from "./trend.mjs";
@@ -36,12 +37,16 @@ const ENSEMBLE_TRENDS = [
  * Runs the soak test, and prints its progress and report. Logs and plots stay in `directory`, and so does the data
  * after a failure.
  *
- * @param {{directory: string, minutes: number, seed: number, isNearLimits: boolean, defect?: object}} options
+ * @param {{directory: string, minutes: number, seed: number, isNearLimits: boolean, defect?: typeof NEAR_LIMITS}} options
  * @returns {Promise<string[]>} the problems found
  */
 export async function runSoakTest(options) {
   await recipePartners.kazoo.prepare();
-  return new SoakTest(options).run();
+  const patches = [options.isNearLimits && NEAR_LIMITS, options.defect].filter(Boolean);
+  const serverEdits = patches.flatMap(({ server }) => server);
+  const clientEdits = patches.flatMap(({ client }) => client);
+  const entryPoint = await installCommand(join(options.directory, "data", "command"), serverEdits);
+  return new SoakTest({ ...options, entryPoint, clientEdits }).run();
 }
 
 class SoakTest {
@@ -50,7 +55,6 @@ class SoakTest {
   #timeline;
   #cluster;
   #load;
-  #clientEdits;
   /** Rejects at the first violation in the background. */
   #failure;
   #fail;
@@ -65,7 +69,7 @@ class SoakTest {
   #xidSessions = { high: new Set(), wrapped: new Set() };
 
   constructor(options) {
-    const { directory: logDirectory, minutes, seed, isNearLimits, defect } = options;
+    const { directory: logDirectory, minutes, seed, entryPoint } = options;
     this.#options = options;
     this.#random = new SeededRandom(seed);
     this.#survivor = IDS[this.#random.int(IDS.length)];
@@ -73,11 +77,7 @@ class SoakTest {
       this.#fail = reject;
     });
     this.#timeline = new Timeline(logDirectory, minutes < 15 ? 5000 : 15_000);
-    const patches = [isNearLimits && NEAR_LIMITS, defect].filter(Boolean);
-    this.#clientEdits = patches.flatMap(({ client }) => client);
-    const serverEdits = patches.flatMap(({ server }) => server);
     const directory = join(logDirectory, "data");
-    const entryPoint = installCommand(join(directory, "command"), serverEdits);
     const shared = { logDirectory, timeline: this.#timeline, fail: this.#fail };
     this.#cluster = new Cluster({ ...shared, directory, entryPoint });
     this.#load = new Load({ ...shared, cluster: this.#cluster });
@@ -97,11 +97,11 @@ class SoakTest {
   }
 
   async #runPhases() {
-    const { minutes, isNearLimits } = this.#options;
+    const { minutes, isNearLimits, clientEdits } = this.#options;
     const cluster = this.#cluster;
     const timeline = this.#timeline;
     await cluster.open();
-    await this.#load.open(this.#random.fork("load"), this.#clientEdits);
+    await this.#load.open(this.#random.fork("load"), clientEdits);
     this.#print(`the load has started; server ${this.#survivor} is not restarted until the end`);
     if (isNearLimits) {
       await this.#observeXids();

@@ -42,12 +42,6 @@ const cases: readonly Case[] = [
     isSuitable: ({ faults, chaosMs, pace }) =>
       faults.powerFailure === 500 && (faults.isolation ?? chaosMs) <= 1000 && chaosMs > 3000 && pace === 0.1,
   },
-  {
-    disabledRules: ["noAckBeforeNewLeader"],
-    from: 73,
-    options: { runSize: "short", members: "fixed" },
-    isSuitable: ({ thinkMs }) => thinkMs === 10,
-  },
   { disabledRules: ["keepUncommittedAtNewLeader"], from: 14 },
   {
     disabledRules: ["syncJoinsCommittedLog"],

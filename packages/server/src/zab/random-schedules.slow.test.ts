@@ -57,7 +57,6 @@ const mutants: readonly { disabledRules: readonly ZabRule[]; changes?: boolean }
   { disabledRules: ["newLeaderAckAfterFlush"] },
   { disabledRules: ["ackAfterFlush"] },
   { disabledRules: ["acceptedEpochFirst"] },
-  { disabledRules: ["noAckBeforeNewLeader"] },
   { disabledRules: ["keepUncommittedAtNewLeader"] },
   { disabledRules: ["syncJoinsCommittedLog"] },
   { disabledRules: ["discardUnstoredSnapshot"] },

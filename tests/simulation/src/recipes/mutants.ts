@@ -69,13 +69,6 @@ export const scenarios: readonly Scenario[] = [
         fails: LEFT_BEHIND,
       },
       {
-        bug: "an acquire that is canceled during the create leaks its node",
-        file: "recipes/locking/wait-queue.ts",
-        from: "({ ownNode }) => this.remove(ownNode)",
-        to: "() => undefined",
-        fails: LEFT_BEHIND,
-      },
-      {
         bug: "a lost lock does not fail the write",
         ...UNGUARDED,
         fails: /no two holders write/,
@@ -107,35 +100,12 @@ export const scenarios: readonly Scenario[] = [
     about: ["InterProcessMultiLock"],
     title: "a multi-lock acquires all locks or none under faults",
     run: runSeeds("recipes:multiLock", 30),
-    mutants: [
-      {
-        bug: "locks are acquired in the caller's order",
-        file: "recipes/locks/multi-lock.ts",
-        from: "[...new Set(paths)].sort()",
-        to: "[...new Set(paths)]",
-        fails: /every client gets its replies/,
-      },
-      {
-        bug: "a failed acquire keeps the locks that it already has",
-        file: "recipes/locks/multi-lock.ts",
-        from: "handle.releaseInBackground();",
-        to: "undefined;",
-        fails: LEFT_BEHIND,
-      },
-    ],
   },
   {
     about: ["CURATOR-315", "CURATOR-335", "CURATOR-462", "CURATOR-595"],
     title: "a semaphore neither exceeds its limit nor leaks leases under faults",
     run: runSeeds("recipes:semaphore", 30),
     mutants: [
-      {
-        bug: "a waiter that gives up stays in the queue",
-        file: "recipes/locking/acquire.ts",
-        from: "queue.cleanUp(queue.remove(ownNode)); throw error;",
-        to: "throw error;",
-        fails: LEFT_BEHIND,
-      },
       {
         bug: "a waiter does not count its own lease",
         file: "recipes/locks/semaphore.ts",
@@ -178,15 +148,6 @@ export const scenarios: readonly Scenario[] = [
     about: ["LeaderSelector"],
     title: "a stopped leader selector leaves the election under faults",
     run: runSeeds("recipes:leaderSelector", 30),
-    mutants: [
-      {
-        bug: "the candidate node remains after the leader's task ends",
-        file: "recipes/leadership/leader-selector.ts",
-        from: "await participant.resign(leadership);",
-        to: ";",
-        fails: LEFT_BEHIND,
-      },
-    ],
   },
   {
     about: ["DistributedAtomicValue", "kazoo-counter"],
@@ -228,15 +189,6 @@ export const scenarios: readonly Scenario[] = [
     about: ["CURATOR-164"],
     title: "a closed persistent node stays deleted under faults",
     run: runSeeds("recipes:persistentNode", 30),
-    mutants: [
-      {
-        bug: "a failed delete is not retried",
-        file: "recipes/groups/persistent-node.ts",
-        from: "await this.#remove();",
-        to: "await zk.delete(this.path).catch(() => undefined);",
-        fails: /recipes leave nothing behind|a closed node stays deleted/,
-      },
-    ],
   },
   {
     about: ["CURATOR-391", "ZOOKEEPER-4698", "CuratorCache"],
@@ -325,25 +277,11 @@ export const scenarios: readonly Scenario[] = [
         fails: /no item is (enqueued|processed) twice/,
       },
       {
-        bug: "a cancelled take keeps the item's lock",
-        file: "recipes/queues/base-queue.ts",
-        from: "(claim) => claim?.release()",
-        to: "() => undefined",
-        fails: LEFT_BEHIND,
-      },
-      {
         bug: "a late release deletes the lock by its path",
         file: "recipes/queues/claim.ts",
         from: "() => unlock(nodes, stat)",
         to: "() => zk.session.id === sessionId ? unlock(nodes, stat) : zk.delete(lockPath).catch(() => {})",
         fails: /no session changes another session's node/,
-      },
-      {
-        bug: "a worker keeps a lock that counts as lost",
-        file: "recipes/queues/worker.ts",
-        from: "await awaitCleanUpBriefly(this.#settings, claim.release());",
-        to: ";",
-        fails: /no progress after the faults ended/,
       },
     ],
   },
@@ -358,13 +296,6 @@ export const scenarios: readonly Scenario[] = [
         from: "tx.check(this.#queue.pathOf(member));",
         to: "void member;",
         fails: /no barrier is passed early/,
-      },
-      {
-        bug: "a waiter that gives up stays registered",
-        file: "recipes/barriers/double-barrier.ts",
-        from: "queue.cleanUp(queue.remove(ownNode)); throw error;",
-        to: "throw error;",
-        fails: LEFT_BEHIND,
       },
     ],
   },

@@ -250,15 +250,6 @@ export const scenarios: readonly Scenario[] = [
       await cluster.until("the leader detects the loss of its quorum", () => !s3.isServing, 450);
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "its connection stays open",
-        file: "ensemble/learner/learner-term.ts",
-        from: 'this.#master?.stream.close("this server is starting a new election");',
-        to: "",
-        fails: /the leader detects the loss of its quorum: not within/,
-      },
-    ],
   },
 ];
 

@@ -87,7 +87,6 @@ export const scenarios: readonly Scenario[] = [
       await cluster.until("the proposal is committed", () => s3.running.server.tree.lastProcessedZxid > before, 600);
       await cluster.assertConverges();
     },
-    mutants: [{ without: "noAckBeforeNewLeader", fails: /the proposal is committed: not within/ }],
   },
   {
     about: ["ZOOKEEPER-4394"],
@@ -155,15 +154,6 @@ export const scenarios: readonly Scenario[] = [
       cluster.start(s1);
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "a log of a later epoch than currentEpoch is refused",
-        file: "storage/epoch-files.ts",
-        from: "if (lastEpoch <= this.#acceptedEpoch) return;",
-        to: "",
-        fails: /damage in currentEpoch \(epoch\)/,
-      },
-    ],
   },
   {
     about: ["ZOOKEEPER-1282", "ZOOKEEPER-1291"],
@@ -273,15 +263,6 @@ export const scenarios: readonly Scenario[] = [
       await cluster.write(s2, "/after");
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "the server keeps running without its log",
-        file: "service/database.ts",
-        from: 'onFatal: (error) => options.onFatal("the transaction log cannot be written", error)',
-        to: "onFatal: () => {}",
-        fails: /another server leads: not within/,
-      },
-    ],
   },
   {
     about: ["ZOOKEEPER-3701"],

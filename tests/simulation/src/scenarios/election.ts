@@ -4,7 +4,6 @@ import { serverAddress } from "../ensemble/zoo-cfg.ts";
 import type { Scenario } from "./scenario.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
-const ELECTION = "zab/fast-leader-election.ts";
 const ELECTION_PORT = 3888;
 
 export const scenarios: readonly Scenario[] = [
@@ -22,15 +21,6 @@ export const scenarios: readonly Scenario[] = [
       await cluster.waitUntilServing();
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "votes are never resent",
-        file: ELECTION,
-        from: 'this.#outputs.push({ type: "reconnect" }); this.#broadcast();',
-        to: "",
-        fails: /a leader is elected: not within/,
-      },
-    ],
   },
   {
     about: ["ZOOKEEPER-3769", "ZOOKEEPER-4787"],
@@ -48,15 +38,6 @@ export const scenarios: readonly Scenario[] = [
       await cluster.waitUntilServing(s1, s2);
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "a malformed notification stops the election driver",
-        file: "ensemble/election/election-driver.ts",
-        from: 'log.warn("dropped a malformed election notification"',
-        to: 'this.#driver.stop(); log.warn("dropped a malformed election notification"',
-        fails: /serve: not within/,
-      },
-    ],
   },
   {
     about: ["ZOOKEEPER-2164"],
@@ -72,22 +53,6 @@ export const scenarios: readonly Scenario[] = [
       await cluster.until("the server rejoins", () => s1.isServing, 10_000);
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "peers connect back to the wildcard address that it advertises",
-        file: "quorum-transport/election-transport.ts",
-        from: "const addresses = greeting.addresses.filter(({ host }) => !isWildcardAddress(host));",
-        to: "const { addresses } = greeting;",
-        also: [
-          {
-            file: "quorum-transport/election-transport.ts",
-            from: "const usable = addresses.filter(({ host }) => !isWildcardAddress(host));",
-            to: "const usable = addresses;",
-          },
-        ],
-        fails: /the server rejoins: not within|serve: not within/,
-      },
-    ],
   },
   {
     about: ["ZOOKEEPER-3756", "ZOOKEEPER-3720", "ZOOKEEPER-4220"],
@@ -102,15 +67,6 @@ export const scenarios: readonly Scenario[] = [
       await cluster.until("the server rejoins", () => s1.isServing, 3000);
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "connection attempts run one at a time",
-        file: "quorum-transport/election-transport.ts",
-        from: "if (peer.dial !== null ||",
-        to: "if ([...this.#peers.values()].some(({ dial }) => dial !== null) ||",
-        fails: /the server rejoins: not within/,
-      },
-    ],
   },
   {
     about: ["testElectionFraud", "testLeaderElectionWithDisloyalVoter"],
@@ -127,14 +83,5 @@ export const scenarios: readonly Scenario[] = [
       await cluster.until("it follows the others", () => s3.role === "follower", 10_000);
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "it waits initLimit for followers",
-        file: "ensemble/term-cycle.ts",
-        from: "const watchTimer = watchTerm(",
-        to: "const watchTimer = { cancel() {} }; void (",
-        fails: /s1 and s2 serve: not within/,
-      },
-    ],
   },
 ];

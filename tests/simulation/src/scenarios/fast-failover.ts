@@ -15,7 +15,6 @@ const SYNC_LIMIT_MS = 10 * TICK_MS;
 const SESSION_MS = 6000;
 const PING_MS = 100;
 
-const LEADER_FAILOVER = "ensemble/failover/leader-failover.ts";
 const LEARNER_FAILOVER = "ensemble/failover/learner-failover.ts";
 const LONG_STEPS = "ensemble/long-steps.ts";
 
@@ -172,15 +171,6 @@ export const scenarios: readonly Scenario[] = [
       cluster.isolate(leader);
       await holder.assertAnsweredFor([1700, 2300]);
     },
-    mutants: [
-      {
-        bug: "the leader ignores the silence of its followers",
-        file: LEADER_FAILOVER,
-        from: "this.#silences.get(id)?.isLong !== true",
-        to: "true",
-        fails: ANSWERS_TOO_LONG,
-      },
-    ],
   },
   {
     about: [],
@@ -234,15 +224,6 @@ export const scenarios: readonly Scenario[] = [
       cluster.heal();
       await holder.assertServedFor(SYNC_LIMIT_MS);
     },
-    mutants: [
-      {
-        bug: "a follower leaves without the agreement of a quorum",
-        file: LEARNER_FAILOVER,
-        from: "membership.hasQuorum(agrees)",
-        to: "true",
-        fails: TERM_ENDED,
-      },
-    ],
   },
   {
     about: [],
@@ -260,15 +241,6 @@ export const scenarios: readonly Scenario[] = [
       cluster.disks.clearFaults();
       await holder.assertServedFor(SYNC_LIMIT_MS);
     },
-    mutants: [
-      {
-        bug: "a follower sends no heartbeats while it does not read",
-        file: LEARNER_FAILOVER,
-        from: "stream.send(",
-        to: "if (!stream.isPaused) stream.send(",
-        fails: TERM_ENDED,
-      },
-    ],
   },
   {
     about: [],
@@ -282,21 +254,5 @@ export const scenarios: readonly Scenario[] = [
       void Promise.allSettled(Array.from({ length: 30 }, (_, index) => zk.create(`/${index}`, "x".repeat(2000))));
       await holder.assertServedFor(SYNC_LIMIT_MS);
     },
-    mutants: [
-      {
-        bug: "only a heartbeat ends a silence",
-        file: LEARNER_FAILOVER,
-        from: "this.#silence.onHeartbeat(stream,",
-        to: "this.#silence.onHeartbeat((this.received ??= { totalReceivedBytes: 0 }),",
-        also: [
-          {
-            file: LEARNER_FAILOVER,
-            from: "onPacket(packet) {",
-            to: "onPacket(packet) { if (this.received) this.received.totalReceivedBytes++;",
-          },
-        ],
-        fails: TERM_ENDED,
-      },
-    ],
   },
 ];

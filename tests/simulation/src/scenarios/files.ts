@@ -48,15 +48,6 @@ export const scenarios: readonly Scenario[] = [
       await fixture.wait(fixture.storage.epochs.load(makeZxid(1, 1)));
       assert.equal(fixture.storage.epochs.currentEpoch, 1);
     },
-    mutants: [
-      {
-        bug: "the temporary file is ignored",
-        file: "storage/epoch-files.ts",
-        from: "if (unfinished?.trimEnd() === String(lastEpoch))",
-        to: "if (false)",
-        fails: /Expected values/,
-      },
-    ],
   },
   {
     about: ["truncate-to-missing-zxid"],
@@ -162,13 +153,6 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        bug: "it prevents the start",
-        file: "storage/txn-log-reader.ts",
-        from: "if (tail !== null) this.#tails.push(tail);",
-        to: "if (tail !== null) throw corruptionOf(tail);",
-        fails: /damage in log\.3 \(corrupt\)/,
-      },
-      {
         bug: "an empty file is skipped even in the middle of the log",
         file: "storage/txn-log-reader.ts",
         from: "this.#checkSuccession(zxid, path, offset);",
@@ -217,14 +201,5 @@ export const scenarios: readonly Scenario[] = [
       await fixture.open();
       assert.ok(fixture.has(2));
     },
-    mutants: [
-      {
-        bug: "the first section after the nodes is always parsed as the digest",
-        file: "storage/snapshot-parser.ts",
-        from: "if (reader.remaining > ZXID_SECTION_BYTES) this.#digestSection();",
-        to: "if (reader.remaining > 0) this.#digestSection();",
-        fails: /damage in snapshot\.\d \(corrupt\)/,
-      },
-    ],
   },
 ];

@@ -250,20 +250,11 @@ const order: readonly Scenario[] = [
 
 // Handover
 
-const REQUEST_FAILS = /no request fails/;
-
 const HANDOVERS = [
   {
     cause: "SIGTERM",
     async prepare(cluster: SimulatedCluster) {
       return { staying: cluster.followers, begin: () => cluster.leader.shutDown() };
-    },
-    mutant: {
-      bug: "the leader does not wait for the drain",
-      file: "zab/drain.ts",
-      from: "this.isLeaderDrained && !membership.voters.some(isAwaited)",
-      to: "true",
-      fails: REQUEST_FAILS,
     },
   },
   {
@@ -273,18 +264,11 @@ const HANDOVERS = [
       await cluster.waitFor(zk.addAuth("digest", OPERATOR.password));
       return { staying: cluster.servers, begin: () => zk.reconfig({ leader: 1 }) };
     },
-    mutant: {
-      bug: "the leader leaves when it commits the reconfig",
-      file: "zab/leader.ts",
-      from: "this.#succession.isLeaderOnlyChange &&",
-      to: "false &&",
-      fails: REQUEST_FAILS,
-    },
   },
 ] as const;
 
 const handovers = HANDOVERS.map(
-  ({ cause, prepare, mutant }): Scenario => ({
+  ({ cause, prepare }): Scenario => ({
     about: [],
     title: `a leader hands over after ${cause}, while clients keep writing`,
     async run() {
@@ -313,7 +297,6 @@ const handovers = HANDOVERS.map(
       assert.equal((await cluster.waitFor(handover))[0].status, "fulfilled");
       await cluster.assertConverges();
     },
-    mutants: [mutant],
   }),
 );
 

@@ -1,4 +1,4 @@
-/** Checks docs/internals/known-bugs.md: every listed bug has a row, and every row links to a scenario with a mutant. */
+/** Checks docs/internals/known-bugs.md: every listed bug has a row, and every row links to a test. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -31,16 +31,16 @@ test("docs/internals/known-bugs.md lists every bug exactly once", () => {
 });
 
 for (const { bugs, shownBy, line } of rows) {
-  test(`${bugs.join(", ")}: the linked test exists and has a mutant`, async () => {
+  test(`${bugs.join(", ")}: the linked test exists`, async () => {
     if (shownBy === "—") return assert.match(line, /\| Not applicable: [^|]+ \|/, "a reason");
-    const links = [...shownBy.matchAll(/\]\((\S+) "([^"]+)"\)/g)];
+    const links = [...shownBy.matchAll(/\]\(([^\s)]+)(?: "([^"]+)")?\)/g)];
     assert.ok(links.length > 0, "a link");
     for (const [, path = "", name = ""] of links) {
       if (path.endsWith(".txt")) {
         const rule = /^# rule: (\w+)$/m.exec(readFileSync(new URL(path, docs), "utf8"))?.[1];
-        assert.equal(rule, name, path);
+        assert.equal(rule ?? "", name, path);
       } else if (path.endsWith(".test.ts")) {
-        assert.ok(readFileSync(new URL(path, docs), "utf8").includes(`"${name}"`), path);
+        assert.ok(readFileSync(new URL(path, docs), "utf8").includes(`"${name}"`) && name !== "", path);
       } else await assertIsScenario(path, name, bugs);
     }
   });
@@ -57,5 +57,4 @@ async function assertIsScenario(path: string, title: string, bugs: readonly stri
     bugs.some((bug) => scenario.about.includes(bug)),
     `"${title}" does not list ${bugs.join(" or ")}`,
   );
-  assert.ok(scenario.mutants.length > 0);
 }

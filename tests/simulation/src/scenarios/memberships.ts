@@ -176,15 +176,6 @@ export const scenarios: readonly Scenario[] = [
       await cluster.waitFor(other.close());
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "a reconfiguration waits until the election port is free",
-        file: "ensemble/membership/membership-applier.ts",
-        from: "this.#movePorts();",
-        to: "this.#write(() => this.#options.moveElectionPort());",
-        fails: /a reply|answer/,
-      },
-    ],
   },
   {
     about: ["ZOOKEEPER-2865"],
@@ -262,15 +253,6 @@ export const scenarios: readonly Scenario[] = [
       // Server 1 still uses the old membership, so it needs the vote of server 2.
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "a server that is not a member cannot start",
-        file: "ensemble/membership/membership-files.ts",
-        from: "if (listed === undefined) {",
-        to: "if (false) {",
-        fails: /a server starts from its own files/,
-      },
-    ],
   },
 ];
 

@@ -64,15 +64,6 @@ export const scenarios: readonly Scenario[] = [
       fixture.delete("/p");
       fixture.assertReloads();
     },
-    mutants: [
-      {
-        bug: "a missing parent aborts the replay",
-        file: ZNODES,
-        from: "if (parent === NONE) return { type, err: ErrorCode.NONODE, path, node: NONE };",
-        to: 'if (parent === NONE) throw new Error("no parent");',
-        fails: /no parent/,
-      },
-    ],
   },
   {
     about: ["ZOOKEEPER-3125"],

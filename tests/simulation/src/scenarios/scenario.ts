@@ -41,5 +41,6 @@ export interface Scenario {
    * @throws Error if a guarantee is violated.
    */
   readonly run: (expected?: RegExp) => void | Promise<void>;
-  readonly mutants: readonly [Mutant, ...Mutant[]];
+  /** Only the scenario of a safety rule has mutants. See "Text patches in tests" in CONTRIBUTING.md. */
+  readonly mutants?: readonly Mutant[];
 }

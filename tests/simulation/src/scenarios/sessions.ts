@@ -28,15 +28,6 @@ export const scenarios: readonly Scenario[] = [
       await cluster.until("the session has expired", isGone, 5000);
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "a leader tracks only the sessions created in its term",
-        file: "ensemble/leader/serving-leader.ts",
-        from: "this.#sessions.adopt(server.tree.sessions, this.#nowMs, extraMs);",
-        to: "",
-        fails: /the session has expired: not within/,
-      },
-    ],
   },
   {
     about: ["ZOOKEEPER-1496"],
@@ -88,15 +79,6 @@ export const scenarios: readonly Scenario[] = [
       await cluster.until("the session has expired", isGone, 5000);
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "its first server keeps tracking it as a local session",
-        file: "sessions/sessions.ts",
-        from: "this.#locals.remove(session.id);",
-        to: "",
-        fails: /the session stays connected/,
-      },
-    ],
   },
   {
     about: ["ZOOKEEPER-558"],
@@ -111,23 +93,6 @@ export const scenarios: readonly Scenario[] = [
       }
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "the connection stays open",
-        file: "requests/committer.ts",
-        from: 'if (request.type === OpCode.closeSession) connection.close("closed by its client");',
-        to: "",
-        fails: /the connection is closed: not within/,
-      },
-      {
-        bug: "the connection is closed without a reply",
-        file: "requests/committer.ts",
-        from: "connection.sendBuffer.finishReply(at, request.xid, zxid, err, request.xidRest);",
-        to: `if (request.type === OpCode.closeSession) connection.sendBuffer.out.truncate(at);
-          else connection.sendBuffer.finishReply(at, request.xid, zxid, err, request.xidRest);`,
-        fails: /the reply precedes the close/,
-      },
-    ],
   },
   {
     about: ["ZOOKEEPER-1412"],

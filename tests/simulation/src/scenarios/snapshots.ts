@@ -39,15 +39,6 @@ export const scenarios: readonly Scenario[] = [
       await cluster.write(s1, "/next");
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "the election waits for the running snapshot",
-        file: "service/database.ts",
-        from: "this.pauseSnapshots(); await this.storage.drained();",
-        to: "while (this.storage.snapshotRunning) await new Promise((resolve) => this.#options.environment.clock.setTimer(10, () => resolve(null)));",
-        fails: /the others serve: not within/,
-      },
-    ],
   },
   {
     about: ["ZOOKEEPER-1549", "ZOOKEEPER-4837"],
@@ -171,15 +162,6 @@ export const scenarios: readonly Scenario[] = [
       cluster.kill(s1, s2, s3);
       await cluster.assertConverges();
     },
-    mutants: [
-      {
-        bug: "the initial empty snapshot is not written",
-        file: "ensemble/quorum-peer.ts",
-        from: "if (needsSnapshot && !hasNoTrustedData) await database.takeSnapshot();",
-        to: "",
-        fails: /damage in log\.100000001 \(missing\)/,
-      },
-    ],
   },
 ];
 

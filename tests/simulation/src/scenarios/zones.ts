@@ -167,14 +167,6 @@ async function partitionAfterIdleTime(): Promise<void> {
   }
 }
 
-const STOPS_AT_ONCE: Mutant = {
-  bug: "a holder stops at every disconnection",
-  file: "recipes/locking/lock-handle.ts",
-  from: 'this.options.stopAt === "suspended"',
-  to: "true",
-  fails: /was aborted/,
-};
-
 export const scenarios: readonly Scenario[] = [
   {
     about: [],
@@ -203,7 +195,6 @@ export const scenarios: readonly Scenario[] = [
       about: [],
       title: `holders outlast restarts, and stop in time in a partitioned zone, with ${setting}`,
       run: () => partitionAndRestart([setting]),
-      mutants: [STOPS_AT_ONCE],
     }),
   ),
   {

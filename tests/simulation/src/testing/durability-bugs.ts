@@ -96,59 +96,6 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     isSuitable: ({ servers }) => servers > 1,
   },
   {
-    title: "healthy members refuse to start because Apache logged wrong digests",
-    edits: [
-      {
-        file: "service/database.ts",
-        from: "if (isOnlyCopy) this.digestAlarm.refuseGap(",
-        to: "this.digestAlarm.refuseGap(",
-      },
-    ],
-    from: 161,
-    fails: /starts from its own files|recovers from its files alone/,
-    isSuitable: ({ servers, faults }) => servers > 1 && faults.apacheFiles !== undefined,
-  },
-  {
-    title: "one wrong digest opens an alarm although later digests match",
-    edits: [
-      { file: "tree/digest/judge-mismatches.ts", from: "runs.filter((run) => !isWrongDigest(run));", to: "runs;" },
-    ],
-    from: 117,
-    fails: /the digest alarms close/,
-    isSuitable: ({ faults }) => faults.apacheFiles !== undefined,
-  },
-  {
-    title: "servers that each ran standalone once refuse to form an ensemble",
-    edits: [
-      { file: "ensemble/integrity/unused-standalone-data.ts", from: "acceptedEpoch > 0)", to: "acceptedEpoch >= 0)" },
-    ],
-    from: 1,
-    fails: /the first client prepares the tree/,
-    isSuitable: ({ beginning }) => beginning === "standaloneFirst",
-  },
-  {
-    title: "a leader without followers waits for all of initLimit although the others have moved on",
-    edits: [
-      {
-        file: "ensemble/term-cycle.ts",
-        from: "const watchTimer = watchTerm(",
-        to: "const watchTimer = { cancel() {} }; void (",
-      },
-    ],
-    from: 140,
-    fails: /serve without the others/,
-    isSuitable: ({ servers, hasLastingFaults }) => servers > 1 && hasLastingFaults,
-  },
-  {
-    title: "a leader whose disk hangs keeps leading",
-    edits: [
-      { file: "zab/leader.ts", from: "this.#ownLog.shouldStepDown(", to: "false && this.#ownLog.shouldStepDown(" },
-    ],
-    from: 289,
-    fails: /serve without the others/,
-    isSuitable: ({ servers, hasLastingFaults }) => servers > 1 && hasLastingFaults,
-  },
-  {
     title: "a leader commits a write before it answers an Apache learner's earlier sync",
     edits: [{ file: "zab/leader.ts", from: "this.#answerSyncs(zxid, true);", to: "" }],
     from: 74,

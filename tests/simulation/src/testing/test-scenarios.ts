@@ -5,7 +5,7 @@ import { type Edit, importMutant, withoutRules } from "@vivarium/test-support/mu
 import { describeDamage } from "../checkers/server-errors.ts";
 import type { Mutant, Scenario } from "../scenarios/scenario.ts";
 
-export interface ScenarioModule {
+interface ScenarioModule {
   readonly scenarios: readonly Scenario[];
 }
 
@@ -21,7 +21,7 @@ export async function testScenarios(testUrl: string): Promise<void> {
     const load = async (edits: readonly Edit[]): Promise<Scenario> =>
       edits.length === 0 ? scenario : ((await importMutant<ScenarioModule>(url, edits)).scenarios[index] as Scenario);
     test(scenario.title, async () => (await load(scenario.setupEdits ?? [])).run());
-    for (const mutant of scenario.mutants) {
+    for (const mutant of scenario.mutants ?? []) {
       test(`${scenario.title}: fails when ${describeMutant(mutant)}`, async () => {
         const { run } = await load(editsOf(scenario, mutant));
         await assert.rejects(
@@ -37,7 +37,7 @@ export async function testScenarios(testUrl: string): Promise<void> {
 }
 
 /** All edits with which a scenario runs against one of its mutants. */
-export function editsOf({ setupEdits = [] }: Scenario, mutant: Mutant): Edit[] {
+function editsOf({ setupEdits = [] }: Scenario, mutant: Mutant): Edit[] {
   const edits = "without" in mutant ? withoutRules(mutant.without) : [mutant, ...(mutant.also ?? [])];
   return [...setupEdits, ...edits];
 }

@@ -1,36 +1,98 @@
 import { existsSync, readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+import { type DeclaredEdit, declaredEdits, REPOSITORY } from "./declared-edits.ts";
 
-/** A replacement in the built JavaScript of a source file, which has the same comments but no types. */
+/**
+ * A text patch: a replacement in the built JavaScript of a source file, which has the same comments but no types.
+ * `npm run check` must be able to find it, so `from` is a string literal that directly follows `file`.
+ */
 export interface Edit {
   /**
    * The path below the source folder of the server or of core, such as "zab/leader.ts". For other packages, it starts
    * with the package: "client/retry.ts" or "simulation/checkers/model.ts".
    */
   readonly file: string;
-  /** Text that occurs exactly once in the file, ignoring differences in whitespace. */
+  /** Text that occurs exactly once in the unedited file, ignoring differences in whitespace. */
   readonly from: string;
   readonly to: string;
 }
 
-const REPOSITORY = new URL("../../../../", import.meta.url);
+/** The position of an edit's `from` in a built file. */
+interface Match {
+  readonly href: string;
+  readonly start: number;
+  readonly end: number;
+}
+
+const ADVICE = 'See "Text patches in tests" in CONTRIBUTING.md.';
 
 /**
- * Applies edits in memory, in the given order.
+ * Applies edits in memory.
  *
  * @returns the text of each edited file, by the URL of the built file
- * @throws Error if an edit does not match exactly once
+ * @throws Error if `npm run check` cannot find an edit, if an edit does not match exactly once, or if two edits overlap
  */
 export function applyEdits(edits: readonly Edit[]): Map<string, string> {
+  const matches = edits.map((edit) => ({ ...edit, ...matchOf(declarationOf(edit)) }));
+  // A replacement does not move the text before it.
+  matches.sort((a, b) => a.href.localeCompare(b.href) || b.start - a.start);
   const texts = new Map<string, string>();
-  for (const edit of edits) {
-    const url = builtUrl(edit.file);
-    texts.set(url.href, applyEdit(texts.get(url.href) ?? readFileSync(url, "utf8"), edit, url));
+  for (const [index, { href, start, end, file, from, to }] of matches.entries()) {
+    const next = matches[index - 1];
+    if (next?.href === href && next.start < end)
+      throw new Error(`two patches of ${file} overlap; merge them:\n${from}\n${next.from}`);
+    const text = texts.get(href) ?? readFileSync(new URL(href), "utf8");
+    texts.set(href, text.slice(0, start) + to + text.slice(end));
   }
   return texts;
 }
 
-function builtUrl(file: string): URL {
+/** Returns a message for each edit that does not match the built code exactly once. */
+export function editProblems(edits = declaredEdits()): string[] {
+  return edits.flatMap((edit) => {
+    try {
+      matchOf(edit);
+      return [];
+    } catch (error) {
+      return [(error as Error).message];
+    }
+  });
+}
+
+function declarationOf({ file, from }: Edit): DeclaredEdit {
+  const pattern = patternOf(from);
+  const declaration = declaredEdits().find((edit) => edit.file === file && patternOf(edit.from) === pattern);
+  if (declaration !== undefined) return declaration;
+  throw new Error(
+    `npm run check cannot find this patch of ${file}:\n${from}\n` +
+      `Write "from" as a string literal, directly after "file". ${ADVICE}`,
+  );
+}
+
+function matchOf({ file, from, location }: DeclaredEdit): Match {
+  const url = builtUrl(file);
+  if (url === undefined)
+    throw new Error(`${location}: the patched file ${file} does not exist. Set "file" to where that code is now.`);
+  const matches = [...readFileSync(url, "utf8").matchAll(new RegExp(patternOf(from), "g"))];
+  const [match] = matches;
+  if (match === undefined || matches.length > 1) {
+    throw new Error(
+      `${location}: this patch of ${file} has ${matches.length} matches in ` +
+        `${url.href.slice(REPOSITORY.href.length)}, expected 1:\n    ${from}\n    ` +
+        `Rewrite "from" and "to" so that they have the same effect on the new code, and run the patch's test. ${ADVICE}`,
+    );
+  }
+  const start = match.index as number;
+  return { href: url.href, start, end: start + match[0].length };
+}
+
+function patternOf(from: string): string {
+  return from
+    .trim()
+    .replace(/[$()*+.?[\\\]^{|}]/g, "\\$&")
+    .replace(/\s+/g, "\\s+");
+}
+
+function builtUrl(file: string): URL | undefined {
   const [first, ...rest] = file.split("/");
   const candidates = [
     ["packages/server", file],
@@ -38,24 +100,7 @@ function builtUrl(file: string): URL {
     [`packages/${first}`, rest.join("/")],
     [`tests/${first}`, rest.join("/")],
   ] as const;
-  for (const [name, path] of candidates) {
-    // The build can still contain a file whose source was moved or deleted.
-    if (existsSync(new URL(`${name}/src/${path}`, REPOSITORY)))
-      return new URL(`${name}/dist/${path.replace(/\.ts$/, ".js")}`, REPOSITORY);
-  }
-  throw new Error(`a mutant edits ${file}, which does not exist; set the edit's "file" to where that code is now`);
-}
-
-function applyEdit(text: string, { from, to }: Edit, url: URL): string {
-  const tokens = from.trim().split(/\s+/);
-  const pattern = new RegExp(tokens.map((token) => token.replace(/[$()*+.?[\\\]^{|}]/g, "\\$&")).join("\\s+"), "g");
-  const count = [...text.matchAll(pattern)].length;
-  if (count !== 1) {
-    throw new Error(
-      `a mutant's edit has ${count} matches in ${fileURLToPath(url)}, expected 1:\n${from}\n` +
-        "If the build is up to date, search the tests for that text, and rewrite the edit so that it puts the same bug " +
-        "into the new code. Then run the mutant's test. Do not delete the mutant.",
-    );
-  }
-  return text.replace(pattern, () => to);
+  // The build can still contain a file whose source was moved or deleted.
+  const found = candidates.find(([name, path]) => existsSync(new URL(`${name}/src/${path}`, REPOSITORY)));
+  return found && new URL(`${found[0]}/dist/${found[1].replace(/\.ts$/, ".js")}`, REPOSITORY);
 }

@@ -2,18 +2,14 @@ import type { Edit } from "./edits.ts";
 
 const ADMISSION = "zab/admission.ts";
 const DISCOVERY = "zab/discovery.ts";
-const ELECTION = "zab/fast-leader-election.ts";
 const HISTORY = "zab/learner-history.ts";
 const LEARNER = "zab/learner.ts";
 const LEARNER_SYNC = "zab/learner-sync.ts";
 /** These assertions would stop the server before the bug does its harm. */
 const ASSERTIONS = "ensemble/term/durable-before-sent.ts";
 
-/** Inserts code after some text, usually the first line of a method. */
-const insertAfter = (file: string, text: string, code: string): Edit => ({ file, from: text, to: `${text} ${code}` });
-
 /**
- * The ZAB rules that each prevent a known data loss or stall, with the edits that remove them from the server. The
+ * The ZAB rules that each prevent a known data loss or inconsistency, with the edits that remove them from the server. The
  * comments in the edited code give the reasons, and each rule has a transcript in `zab/testdata/`.
  */
 const REMOVALS = {
@@ -51,39 +47,30 @@ const REMOVALS = {
   ],
   /** A learner sends ACKEPOCH only after acceptedEpoch is durable. */
   acceptedEpochFirst: [
-    insertAfter(LEARNER, 'case "acceptedEpochStored":', "return;"),
+    { file: LEARNER, from: 'case "acceptedEpochStored":', to: 'case "acceptedEpochStored": return;' },
     { file: LEARNER, from: 'this.#busy = "acceptedEpochStored";', to: "this.#ackEpoch(this.#options.currentEpoch);" },
-    insertAfter(ASSERTIONS, "case QuorumPacketType.ACKEPOCH:", "return;"),
-  ],
-  /** A learner neither logs nor acknowledges uncommitted proposals between the start of a sync and UPTODATE. */
-  noAckBeforeNewLeader: [
-    {
-      file: LEARNER,
-      from: "return this.#history.propose(zxid, entryOf(packet));",
-      to: 'this.#history.propose(zxid, entryOf(packet)); return this.#log("all");',
-    },
-    {
-      file: LEARNER,
-      from: "entryOf(packet)); return this.#syncCommit(packet);",
-      to: 'entryOf(packet)); this.#log("all"); return this.#syncCommit(packet);',
-    },
+    { file: ASSERTIONS, from: "case QuorumPacketType.ACKEPOCH:", to: "case QuorumPacketType.ACKEPOCH: return;" },
   ],
   /** A learner keeps the proposals that are uncommitted at NEWLEADER. */
   keepUncommittedAtNewLeader: [
-    insertAfter(LEARNER, "#newLeader({ zxid, data }) {", "this.#history.dropUncommitted();"),
-    insertAfter(
-      HISTORY,
-      "export class LearnerHistory {",
-      `dropUncommitted() {
+    {
+      file: LEARNER,
+      from: "#newLeader({ zxid, data }) {",
+      to: "#newLeader({ zxid, data }) { this.#history.dropUncommitted();",
+    },
+    {
+      file: HISTORY,
+      from: "export class LearnerHistory {",
+      to: `export class LearnerHistory { dropUncommitted() {
         const committed = new Fifo();
         for (let index = 0; index < this.#committedCount; index++) committed.push(this.#pending.at(index));
         this.#pending = committed;
       }`,
-    ),
+    },
   ],
   /** A learner adds the transactions of a sync to its committed log. */
   syncJoinsCommittedLog: [
-    insertAfter(LEARNER, "#livePacket(packet) {", "this.#history.isLive = true;"),
+    { file: LEARNER, from: "#livePacket(packet) {", to: "#livePacket(packet) { this.#history.isLive = true;" },
     { file: HISTORY, from: "this.#log.add(zxid, entry);", to: "if (this.isLive) this.#log.add(zxid, entry, true);" },
     // The committed log would otherwise notice the gap, and discard the entries before it.
     { file: "zab/committed-log.ts", from: "add(zxid, entry) {", to: "add(zxid, entry, allowsGap) {" },
@@ -97,7 +84,11 @@ const REMOVALS = {
   continuity: [{ file: HISTORY, from: "!isSuccessor(zxid, this.#last)", to: "false" }],
   /** The leader counts only voters in the quorums of discovery. */
   countOnlyVoters: [
-    insertAfter(DISCOVERY, "#isQuorum(ids) {", "return ids.size > this.#membership.voters.length >> 1;"),
+    {
+      file: DISCOVERY,
+      from: "#isQuorum(ids) {",
+      to: "#isQuorum(ids) { return ids.size > this.#membership.voters.length >> 1;",
+    },
   ],
   /** During a reconfiguration, discovery needs a quorum of both memberships. */
   discoverByBothMemberships: [
@@ -117,29 +108,31 @@ const REMOVALS = {
   epochAboveAllAccepted: [
     { file: DISCOVERY, from: "Math.max(this.#highestAccepted, acceptedEpoch)", to: "this.#highestAccepted" },
   ],
-  /** The leader steps down for a voter that has accepted a later epoch. */
-  makeWayForHigherEpoch: [{ file: "zab/leader.ts", from: "higherEpoch <= this.#yieldingToEpoch", to: "true" }],
   /** The leader refuses a server whose history belongs to another ensemble, and does not step down for it. */
   foreignHistoryStaysOut: [
-    insertAfter(ADMISSION, "#refusal(learner, history) {", "return null;"),
-    insertAfter(
-      ADMISSION,
-      "shouldYieldTo(serverId) { const { discovery, options } = this.#dependencies;",
-      "return true;",
-    ),
+    { file: ADMISSION, from: "#refusal(learner, history) {", to: "#refusal(learner, history) { return null;" },
+    {
+      file: ADMISSION,
+      from: "shouldYieldTo(serverId) { const { discovery, options } = this.#dependencies;",
+      to: "shouldYieldTo(serverId) { const { discovery, options } = this.#dependencies; return true;",
+    },
     { file: ADMISSION, from: "if (this.isEstablished) return null;", to: "" },
-    insertAfter(
-      "ensemble/learner/syncing-learner.ts",
-      "return this.#checkLeaderForRepair(repair);",
-      'return input({ type: "leaderVerified" });',
-    ),
+    {
+      file: "ensemble/learner/syncing-learner.ts",
+      from: "return this.#checkLeaderForRepair(repair);",
+      to: 'return this.#checkLeaderForRepair(repair); return input({ type: "leaderVerified" });',
+    },
   ],
   /** The leader refuses, and does not count, a learner with a more recent history than its own. */
   leaderHasLongestHistory: [{ file: DISCOVERY, from: "this.isMoreRecent(history)", to: "false" }],
   /** The leader forwards every proposal to a learner from the moment it plans the sync. */
   forwardFromDecision: [
     { file: LEARNER_SYNC, from: "feed.add(learner);", to: "" },
-    insertAfter(LEARNER_SYNC, "learner.phase = LinkPhase.synced;", "this.#options.feed.add(learner);"),
+    {
+      file: LEARNER_SYNC,
+      from: "learner.phase = LinkPhase.synced;",
+      to: "learner.phase = LinkPhase.synced; this.#options.feed.add(learner);",
+    },
   ],
   /** The leader sends a Vivarium learner TRUNC only within one epoch. */
   truncWithinEpoch: [{ file: "zab/sync-decision.ts", from: "hasFloor && zxidCounter(floor) > 0", to: "true" }],
@@ -151,12 +144,6 @@ const REMOVALS = {
   ],
   /** A learner discards a received snapshot from memory if it was not stored. */
   discardUnstoredSnapshot: [{ file: LEARNER, from: "const reload = this.#memoryOnly ||", to: "const reload =" }],
-  /** FOLLOWING and LEADING votes are compared by leader and epoch only. */
-  settledVotesByLeaderAndEpoch: [insertAfter("zab/vote.ts", "function supports(a, b) {", "return sameVote(a, b);")],
-  /** A server joins an existing leader only if that leader itself reports LEADING. */
-  leaderMustLead: [{ file: ELECTION, from: "votes.get(vote.leader)?.state === ServerState.LEADING", to: "true" }],
-  /** A server waits briefly for a better vote before it ends the election. */
-  finalizeWait: [{ file: ELECTION, from: "else if (!this.#mayReceiveBetterVote())", to: "else if (true)" }],
 } satisfies Record<string, readonly Edit[]>;
 
 export type ZabRule = keyof typeof REMOVALS;

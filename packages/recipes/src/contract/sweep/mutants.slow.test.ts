@@ -37,38 +37,11 @@ const MUTANTS: readonly Mutant[] = [
     fails: /isCurrent is true, but the view is/,
   },
   {
-    bug: "THROTTLEDOP is not retried",
-    edits: [{ file: "client/retry.ts", from: "SessionMovedError, ThrottledOpError]", to: "SessionMovedError]" }],
-    entry: "NodeCache",
-    fault: "throttled",
-    fails: /the cache of self has ended/,
-  },
-  {
-    bug: "QUOTAEXCEEDED is not retried",
-    edits: [{ file: "client/retry.ts", from: "[NotReadOnlyError, QuotaExceededError,", to: "[NotReadOnlyError," }],
-    entry: "LeaderLatch",
-    fault: "quota",
-    fails: /the latch of self has ended/,
-  },
-  {
     bug: "a retry forgets that an earlier attempt may have been applied",
     edits: [{ file: "client/retry.ts", from: "isInDoubt ||= error.mayHaveHappened;", to: "" }],
     entry: "ZooKeeper",
     fault: "lost reply, then throttled",
     fails: /mayHaveHappened is false, but/,
-  },
-  {
-    bug: "the error of a task ends run",
-    edits: [
-      {
-        file: "recipes/core/task-runner.ts",
-        from: "reportCallbackError(source, what, error);",
-        to: "throw error;",
-      },
-    ],
-    entry: "LeaderSelector",
-    fault: "lost reply",
-    fails: /run of self has ended/,
   },
 ];
 

@@ -2,13 +2,10 @@
 import type { Edit } from "@vivarium/test-support/mutants";
 import type { Plan, ReconnectFault } from "../plan.ts";
 
-/** Replaces the expression `from` in a built file. `before` and `after` are adjacent text that makes the match unique. */
-interface Mutation {
-  readonly file: string;
-  readonly before?: string;
-  readonly from: string;
-  readonly to: string;
-  readonly after?: string;
+/** An edit that replaces one expression with the expression `to`. */
+interface Mutation extends Edit {
+  /** The part of `from` to replace, if the rest only makes the match unique. */
+  readonly expression?: string;
 }
 
 interface Mutant {
@@ -36,8 +33,8 @@ const WRONG_EVENTS = /a watcher gets|a gap starts/;
 /** Not a bug: lowers the xid after which the client starts again at 1. */
 const WRAPPING_XIDS: Mutation = {
   file: "client/exchange.ts",
-  before: "const xid = this.#xid === ",
-  from: "MAX_XID",
+  from: "const xid = this.#xid === MAX_XID",
+  expression: "MAX_XID",
   to: "23",
 };
 
@@ -66,7 +63,12 @@ export const MUTANTS: readonly Mutant[] = [
   {
     bug: "the leader checks only the owner of a write whose stream was replaced",
     mutations: [
-      { file: FENCE, before: "if (stream.id !== position.streamId) return ", from: "refusal", to: "sessionError" },
+      {
+        file: FENCE,
+        from: "if (stream.id !== position.streamId) return refusal",
+        expression: "refusal",
+        to: "sessionError",
+      },
     ],
     servers: 3,
     plan: only(["lateRequests"], OBSERVER_MASTERS),
@@ -74,7 +76,9 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     bug: "the leader admits the writes of a stream after its END boundary",
-    mutations: [{ file: FENCE, before: "if (stream === undefined) return ", from: "refusal", to: "ErrorCode.OK" }],
+    mutations: [
+      { file: FENCE, from: "if (stream === undefined) return refusal", expression: "refusal", to: "ErrorCode.OK" },
+    ],
     servers: 3,
     plan: only(["duplicateSession"], OBSERVER_MASTERS),
     fails: WRONG_OUTCOME,
@@ -89,14 +93,16 @@ export const MUTANTS: readonly Mutant[] = [
   // --- The histories
   {
     bug: "a server reports the outcomes that it has although it has evicted others",
-    mutations: [{ file: OUTCOMES, before: "if (offset === -1) return ", from: "null", to: "offsets" }],
+    mutations: [{ file: OUTCOMES, from: "if (offset === -1) return null", expression: "null", to: "offsets" }],
     servers: 1,
     plan: only(["lostReplies"], { settings: ["writeHistoryBytes=1024"] }),
     fails: WRONG_OUTCOME,
   },
   {
     bug: "a restarted server takes a stream that it has not recorded for an empty one",
-    mutations: [{ file: OUTCOMES, before: "segment.endZxid > fenceZxid) return ", from: "-1", to: "writer.int(0), 0" }],
+    mutations: [
+      { file: OUTCOMES, from: "segment.endZxid > fenceZxid) return -1", expression: "-1", to: "writer.int(0), 0" },
+    ],
     servers: 1,
     plan: only(["kill"]),
     fails: WRONG_OUTCOME,
@@ -110,7 +116,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     bug: "the event history claims to cover the time before the tree was exact",
-    mutations: [{ file: EVENTS, before: "this.#floorZxid = ", from: "zxid", to: "0", after: ";" }],
+    mutations: [{ file: EVENTS, from: "this.#floorZxid = zxid;", expression: "zxid", to: "0" }],
     servers: 1,
     plan: only(["kill"]),
     fails: WRONG_EVENTS,
@@ -124,16 +130,6 @@ export const MUTANTS: readonly Mutant[] = [
     fails: WRONG_EVENTS,
   },
   {
-    bug: "a connection is held although it has a request in progress",
-    mutations: [
-      { file: CONNECTION, from: "pending.length === 0", to: "true", after: " && !isAuthenticating" },
-      { file: CONNECTION, before: "invariant(", from: "pending.length === 0", to: "true" },
-    ],
-    servers: 3,
-    plan: only(["leaderKill"]),
-    fails: /the system makes progress/,
-  },
-  {
     bug: "a connection continues although its session has moved",
     mutations: [{ file: CONNECTION, from: "this.latestResumptionZxid > this.resumptionZxid", to: "false" }],
     servers: 3,
@@ -144,35 +140,46 @@ export const MUTANTS: readonly Mutant[] = [
   // --- The client's resolution
   {
     bug: "the client resends writes whose outcomes are unknown",
-    mutations: [{ file: RESOLVER, before: "if (", from: "isKnown", to: "true", after: ")" }],
+    mutations: [{ file: RESOLVER, from: "if (isKnown)", expression: "isKnown", to: "true" }],
     servers: 1,
     plan: only(["kill"]),
     fails: WRONG_OUTCOME,
   },
   {
     bug: "the client keeps its anchor on a server without write resolution",
-    mutations: [{ file: RESOLVER, before: "this.#anchorZxid = ", from: "NO_ANCHOR", to: "this.#anchorZxid" }],
+    mutations: [
+      { file: RESOLVER, from: "this.#anchorZxid = NO_ANCHOR", expression: "NO_ANCHOR", to: "this.#anchorZxid" },
+    ],
     servers: 3,
     plan: only(["lostReplies"], { withoutExtensions: [1], clientServers: [1, 2] }),
     fails: WRONG_OUTCOME,
   },
   {
     bug: "the client resends a write after an earlier one was aborted",
-    mutations: [{ file: RESOLUTION_PLAN, before: "if (", from: "hasWriteFailed", to: "false", after: ")" }],
+    mutations: [{ file: RESOLUTION_PLAN, from: "if (hasWriteFailed)", expression: "hasWriteFailed", to: "false" }],
     servers: 1,
     plan: only(["lateRequests"], { cancelShare: 0.3 }),
     fails: /a write is resent only if that is safe/,
   },
   {
     bug: "the client resends a write although a later one was applied",
-    mutations: [{ file: RESOLUTION_PLAN, before: "if (", from: "nextOutcome !== undefined", to: "false", after: ")" }],
+    mutations: [
+      {
+        file: RESOLUTION_PLAN,
+        from: "if (nextOutcome !== undefined)",
+        expression: "nextOutcome !== undefined",
+        to: "false",
+      },
+    ],
     servers: 1,
     plan: only(["lostReplies"], { settings: ["request_throttle_max_requests=3", "throttled_op_wait_time=2"] }),
     fails: /writes keep their order/,
   },
   {
     bug: "the client sends the writes that were queued behind a lost write",
-    mutations: [{ file: RESOLVER, before: "if (", from: "lostWrite === undefined", to: "true", after: ")" }],
+    mutations: [
+      { file: RESOLVER, from: "if (lostWrite === undefined)", expression: "lostWrite === undefined", to: "true" },
+    ],
     servers: 1,
     plan: only(["kill"]),
     fails: /applied writes are a prefix/,
@@ -184,17 +191,10 @@ export const MUTANTS: readonly Mutant[] = [
     plan: only(["lostReplies"]),
     fails: /a read sees no later write/,
   },
-  {
-    bug: "the client never advances its anchor, and so resolves nothing",
-    mutations: [{ file: RESOLVER, from: "zxid > 0", to: "false" }],
-    servers: 1,
-    plan: only(["lostReplies"], { isFullyCovered: true }),
-    fails: /retained history is used/,
-  },
   // --- The client's replay
   {
     bug: "the client takes a transaction's first event for its last",
-    mutations: [{ file: POSITION, before: "this.zxid = ", from: "zxid - 1", to: "zxid" }],
+    mutations: [{ file: POSITION, from: "this.zxid = zxid - 1", expression: "zxid - 1", to: "zxid" }],
     servers: 1,
     plan: only(["truncatedReply"]),
     fails: WRONG_EVENTS,
@@ -231,8 +231,8 @@ const VARIANTS: readonly (readonly Mutation[])[] = [...MUTANTS.map(({ mutations 
  * after the last selects `WRAPPING_XIDS`.
  */
 export const SWITCHED_EDITS: readonly Edit[] = VARIANTS.flatMap((mutations, index) =>
-  mutations.map(({ file, before = "", from, to, after = "" }) => {
-    const choice = `(globalThis.activeMutation === ${index} ? (${to}) : (${from}))`;
-    return { file, from: before + from + after, to: before + choice + after };
+  mutations.map(({ file, from, expression = from, to }) => {
+    const choice = `(globalThis.activeMutation === ${index} ? (${to}) : (${expression}))`;
+    return { file, from, to: from.replace(expression, choice) };
   }),
 );
