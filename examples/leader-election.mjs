@@ -1,67 +1,40 @@
-// Leader election without the recipes package. The candidate with the lowest sequence number is the leader. Every other
-// candidate watches only its predecessor.
-import { CreateMode, connect } from "@vivarium/client";
+// Leader election: three candidates share a LeaderLatch. Each leader writes once and leaves, and the next one takes
+// over. See docs/recipes/leader-latch.md.
+import { connect } from "@vivarium/client";
+import { LeaderLatch } from "@vivarium/recipes";
 import { runIfMain } from "./lib/run-if-main.mjs";
 
-const sequence = (name) => name.slice(-10);
-
 /**
- * Joins the election and resolves with this candidate's path once it is the leader. Throws if the candidate's node
- * disappears, because its session ended or another client deleted it.
+ * Waits until this candidate is the leader, does the leader's work, and leaves the election.
  * @param {import("@vivarium/client").ZooKeeper} zk
+ * @param {string} name
  */
-export async function campaign(zk, election, name) {
-  await zk.ensurePath(election);
-  // With `protected`, a lost response makes the client look for the node instead of creating a second one.
-  const { path } = await zk.create(`${election}/candidate-`, name, {
-    mode: CreateMode.EPHEMERAL_SEQUENTIAL,
-    protected: true,
-  });
-  const own = path.slice(election.length + 1);
-  for (;;) {
-    const { children } = await zk.getChildren(election);
-    if (!children.includes(own)) throw new Error(`candidate node ${path} no longer exists`);
-    const before = children.filter((child) => sequence(child) < sequence(own));
-    if (before.length === 0) return path;
-    const predecessor = before.sort((a, b) => sequence(a).localeCompare(sequence(b))).at(-1);
-    await new Promise((resolve, reject) => {
-      // The watch also fires when the session ends. The next iteration then throws.
-      zk.exists(`${election}/${predecessor}`, { watch: resolve }).then((stat) => stat ?? resolve(null), reject);
-    });
+async function leadOnce(zk, name, print) {
+  const latch = new LeaderLatch(zk, "/election/candidates", { holder: name });
+  try {
+    const leadership = await latch.waitForLeadership();
+    print(`${name} leads`);
+    // The server applies this write only if this candidate is still the leader. For other work, stop when
+    // `leadership.signal` is aborted.
+    await leadership.guard((tx) => tx.create(`/election/reports/${name}`));
+    print(`${name} leaves`);
+  } finally {
+    await latch.close();
   }
 }
 
-/**
- * Calls `stop` as soon as the session may have expired. A leader must not wait for the server to confirm that.
- * @param {import("@vivarium/client").ZooKeeper} zk
- */
-export function onPossibleLoss(zk, stop) {
-  return zk.onSessionEvent((event) => {
-    if (event.type === "maybeExpired" || event.type === "expired" || event.type === "closed") stop();
-  });
-}
-
+/** Returns the names of the candidates that have written a report. */
 export async function leaderElection(servers, print = console.log) {
-  // A candidacy ends with its session, so the candidates do not start a new one.
-  const clients = await Promise.all([0, 1, 2].map(() => connect(servers, { renewSession: false })));
-  const observer = await connect(servers);
-  const leaders = [];
+  // Each candidate has its own session, as separate processes would.
+  const [zk, ada, grace, linus] = await Promise.all([0, 1, 2, 3].map(() => connect(servers)));
   try {
-    await Promise.all(
-      clients.map(async (zk, i) => {
-        await campaign(zk, "/election", `candidate ${i}`);
-        leaders.push(i);
-        print(`candidate ${i} leads`);
-        onPossibleLoss(zk, () => print(`candidate ${i} stops`));
-        // Closing the session deletes the ephemeral node, which gives up leadership.
-        await zk.close();
-      }),
-    );
-    return leaders;
+    await zk.ensurePath("/election/reports");
+    await Promise.all([leadOnce(ada, "ada", print), leadOnce(grace, "grace", print), leadOnce(linus, "linus", print)]);
+    return (await zk.getChildren("/election/reports")).children;
   } finally {
-    await Promise.all(clients.map((zk) => zk.close()));
-    await observer.deleteSubtree("/election");
-    await observer.close();
+    await Promise.all([ada.close(), grace.close(), linus.close()]);
+    await zk.deleteSubtree("/election");
+    await zk.close();
   }
 }
 

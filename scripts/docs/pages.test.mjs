@@ -1,6 +1,6 @@
 // Tests the documentation's examples and the tools that check it. `npm run docs` builds and checks the site itself.
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
@@ -94,6 +94,14 @@ test("examples/mail-queue.mjs skips a duplicate, and retries a job until it is a
     "failed: invalid address",
     "dead letter: grace, 2 attempts",
   ]);
+});
+
+test("examples/README.md has a row for each example, which links to it", () => {
+  const rows = [...read("examples/README.md").matchAll(/^\| \[([^\]]+)\]\(\1[/)]/gm)].map(([, name]) => name);
+  const examples = readdirSync(new URL("../../examples", import.meta.url)).filter(
+    (name) => !/^(\..*|README\.md|lib)$/.test(name),
+  );
+  assert.deepEqual(rows.sort(), examples.sort());
 });
 
 test("docs/guide/errors.md has a row for each code and each class", () => {

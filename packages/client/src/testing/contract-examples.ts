@@ -11,7 +11,7 @@ const examples: { file: string; name: string; result: unknown }[] = [
   { file: "presence", name: "presence", result: ["ada grace", "grace"] },
   { file: "work-queue", name: "workQueue", result: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9] },
   { file: "write-resolution", name: "writeResolution", result: ["order-0000000000"] },
-  { file: "leader-election", name: "leaderElection", result: [0, 1, 2] },
+  { file: "leader-election", name: "leaderElection", result: ["ada", "grace", "linus"] },
   { file: "watch-replay", name: "watchReplay", result: ["/orders/2", "/orders/3"] },
   { file: "watch-subtree", name: "watchSubtree", result: ["/shop", "/shop/fruit", "/shop/fruit/apple"] },
 ];
@@ -20,15 +20,15 @@ async function load<Module>(file: string): Promise<Module> {
   return (await import(new URL(`../../../../examples/${file}.mjs`, import.meta.url).href)) as Module;
 }
 
-/** Wraps a client so that `hook` runs before the next call of `method`. */
-function withHookBefore(zk: ZooKeeper, method: "delete" | "getChildren", hook: () => Promise<unknown>): ZooKeeper {
+/** Wraps a client so that `hook` runs before the next call of `delete`. */
+function withHookBeforeDelete(zk: ZooKeeper, hook: () => Promise<unknown>): ZooKeeper {
   let isFirst = true;
   return new Proxy(zk, {
     get: (_, name) => {
       const value = Reflect.get(zk, name, zk);
       if (typeof value !== "function") return value;
       return async (...args: unknown[]) => {
-        if (name === method && isFirst) {
+        if (name === "delete" && isFirst) {
           isFirst = false;
           await hook();
         }
@@ -46,24 +46,12 @@ const raceCases: ContractCase[] = [
       const oldClient = await connect();
       await join(oldClient, "/group", "ada", "old");
       await join(
-        withHookBefore(zk, "delete", () => oldClient.close()),
+        withHookBeforeDelete(zk, () => oldClient.close()),
         "/group",
         "ada",
         "new",
       );
       assert.equal((await zk.getData("/group/ada")).data?.toString(), "new");
-    },
-  },
-  {
-    name: "a candidate in the leader-election example does not lead after its node is deleted",
-    run: async ({ zk }) => {
-      const { campaign } = await load<{ campaign: (zk: ZooKeeper, ...args: string[]) => Promise<string> }>(
-        "leader-election",
-      );
-      const withoutNode = withHookBefore(zk, "getChildren", async () => {
-        for (const path of await zk.getEphemerals()) await zk.delete(path);
-      });
-      await assert.rejects(campaign(withoutNode, "/election", "ada"), /candidate node .* no longer exists/);
     },
   },
 ];
