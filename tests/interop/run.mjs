@@ -19,6 +19,7 @@ const suites = [
   ...clients.map(({ name }) => ({ name, file: "clients" })),
   { name: "vitest", file: "test-runners", needs: "vivarium" },
   { name: "jest", file: "test-runners", needs: "vivarium" },
+  { name: "nestjs", file: "nestjs", needs: "vivarium", isOptional: true },
   { name: "bindings", file: "bindings" },
   { name: "vivarium-client-apache", file: "client-apache", needs: "apache" },
   { name: "recipes", file: "recipes/recipes" },
