@@ -6,6 +6,8 @@ export const REPOSITORY = new URL("../../../../", import.meta.url);
 export interface DeclaredEdit {
   readonly file: string;
   readonly from: string;
+  /** The source text of the replacement; empty unless it is a string literal that follows `from`. */
+  readonly to: string;
   /** The path and the line of the declaration. */
   readonly location: string;
 }
@@ -13,8 +15,9 @@ export interface DeclaredEdit {
 const SEARCHED_FOLDERS = ["benchmarks", "packages", "scripts", "tests"];
 const SKIPPED_FOLDER = /^(\..*|bundle|dist|node_modules|testdata)$/;
 
-/** Matches the property `file`, which is a string or a constant, if the string `from` follows it. */
-const DECLARATION = /\bfile: (?:"([^"]+)"|(\w+)),\s+from: (["'`])((?:\\.|(?!\3)[^\\])*)\3/g;
+/** Matches the property `file`, which is a string or a constant, if the string `from` follows it, and then any string `to`. */
+const DECLARATION =
+  /\bfile: (?:"([^"]+)"|(\w+)),\s+from: (["'`])((?:\\.|(?!\3)[^\\])*)\3(?:,\s+(?:\/\/.*\s+)*to: (["'`])((?:\\.|(?!\5)[^\\])*)\5)?/g;
 
 let declared: readonly DeclaredEdit[] | undefined;
 
@@ -34,10 +37,10 @@ function sourcesIn(folder: string): string[] {
 
 function editsIn(path: string): DeclaredEdit[] {
   const source = readFileSync(new URL(path, REPOSITORY), "utf8");
-  return [...source.matchAll(DECLARATION)].flatMap(({ 1: literal, 2: constant, 4: from = "", index }) => {
+  return [...source.matchAll(DECLARATION)].flatMap(({ 1: literal, 2: constant, 4: from = "", 6: to = "", index }) => {
     const file = literal ?? new RegExp(`^const ${constant} = "(.+)";`, "m").exec(source)?.[1];
     if (!file?.endsWith(".ts")) return [];
     const line = source.slice(0, index).split("\n").length;
-    return [{ file, from: from.replace(/\\(.)/g, "$1"), location: `${path}:${line}` }];
+    return [{ file, from: from.replace(/\\(.)/g, "$1"), to, location: `${path}:${line}` }];
   });
 }

@@ -21,12 +21,13 @@ test("an edit that the check cannot find is refused, although it matches", () =>
   assert.throws(() => applyEdits([{ ...FIRST, from: FIRST.from.slice(1) }]), /npm run check cannot find/);
 });
 
-for (const [file, from, expected] of [
+for (const [file, from, expected, to = ""] of [
   [INDEX, "absent", /^a\.ts:7: .* has 0 matches in tests\/support\/dist\/mutants\/index\.js/],
   [INDEX, "export", /^a\.ts:7: .* has [1-9]\d* matches/],
   ["zab/absent.ts", "text", /^a\.ts:7: the patched file zab\/absent\.ts does not exist/],
+  [INDEX, "./edits.js", /^a\.ts:7: "to" uses #renamed/, "this.#renamed"],
 ] as const) {
   test(`the check reports ${from} in ${file}`, () => {
-    assert.match(editProblems([{ file, from, location: "a.ts:7" }]).join(), expected);
+    assert.match(editProblems([{ file, from, to, location: "a.ts:7" }]).join(), expected);
   });
 }

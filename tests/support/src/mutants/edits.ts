@@ -68,11 +68,15 @@ function declarationOf({ file, from }: Edit): DeclaredEdit {
   );
 }
 
-function matchOf({ file, from, location }: DeclaredEdit): Match {
+function matchOf({ file, from, to, location }: DeclaredEdit): Match {
   const url = builtUrl(file);
   if (url === undefined)
     throw new Error(`${location}: the patched file ${file} does not exist. Set "file" to where that code is now.`);
-  const matches = [...readFileSync(url, "utf8").matchAll(new RegExp(patternOf(from), "g"))];
+  const text = readFileSync(url, "utf8");
+  const missing = to.match(/(?<=\.)#\w+/g)?.find((name) => !new RegExp(`${name}\\b`).test(text));
+  if (missing !== undefined)
+    throw new Error(`${location}: "to" uses ${missing}, which ${file} does not have. Use its new name. ${ADVICE}`);
+  const matches = [...text.matchAll(new RegExp(patternOf(from), "g"))];
   const [match] = matches;
   if (match === undefined || matches.length > 1) {
     throw new Error(
