@@ -1,6 +1,7 @@
 import fs from "node:fs";
-import { link, mkdir, open, readdir, rmdir, stat, statfs, unlink } from "node:fs/promises";
+import { link, mkdir, readdir, rmdir, stat, statfs, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
+import { promisify } from "node:util";
 import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "./disk.ts";
 import { createExclusively, FileMode, ignoreMissing } from "./file-modes.ts";
 import { lockDirectory } from "./node-directory-lock.ts";
@@ -90,14 +91,15 @@ export class NodeDisk implements Disk {
   async syncDirectory(path: string): Promise<void> {
     // Windows makes directory changes durable by itself, and cannot open a directory to sync it.
     if (this.#platform === "win32") return;
-    const directory = await open(path, "r");
+    // Use a raw descriptor. Yarn Plug'n'Play replaces FileHandle with a class that cannot sync.
+    const fd = await promisify(fs.open)(path, "r");
     try {
-      await directory.sync();
+      await promisify(fs.fsync)(fd);
     } catch (error) {
       // Some file systems, such as VirtualBox shares and older SMB mounts, cannot sync a directory.
       if ((error as NodeJS.ErrnoException).code !== "EINVAL") throw error;
     } finally {
-      await directory.close();
+      await promisify(fs.close)(fd);
     }
   }
 

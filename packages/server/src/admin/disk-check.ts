@@ -1,6 +1,8 @@
+import { fdatasync } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { FileMode } from "@vivarium/core/runtime";
 import type { ServerStatus } from "../service/index.ts";
 
@@ -51,7 +53,8 @@ async function write(path: string): Promise<string | null> {
     const file = await open(path, "w", FileMode.file);
     try {
       await file.write("vivarium");
-      await file.datasync();
+      // Yarn Plug'n'Play replaces FileHandle with a class that cannot sync.
+      await promisify(fdatasync)(file.fd);
     } finally {
       await file.close();
     }
