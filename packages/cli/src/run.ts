@@ -1,5 +1,6 @@
 import type { ClientOptionError } from "@vivarium/client";
 import { ExpectedError, hasErrorName, UsageError } from "@vivarium/core/base";
+import { javaScriptRuntime } from "@vivarium/core/runtime";
 import { type Invocation, parseCommandLine } from "./command-line.ts";
 import type { StartServer } from "./commands/server/server-command.ts";
 import { createProgram } from "./definitions/program.ts";
@@ -18,6 +19,9 @@ export interface RunOptions extends Pick<Invocation, "terminal" | "version" | "p
  * has already escaped and redacted.
  */
 export const LOGGING_COMMANDS = new Set(["server", "ensemble", "gateway"]);
+
+/** Commands that are refused on Bun and Deno. They open an HTTP port, or set up production servers with this runtime. */
+const NODE_ONLY_COMMANDS = new Set(["ensemble", "gateway", "kubernetes", "migrate"]);
 
 /** The variables through which zkCli.sh gets system properties. Without them, the shell does not load the code that reads them. */
 const JAVA_VARIABLES = [
@@ -39,6 +43,11 @@ export async function run(options: RunOptions): Promise<number> {
   const guarded = guardedTerminal(options.terminal);
   const parsed = parseCommandLine(createProgram({ ...options, workloads }), args, guarded);
   if (typeof parsed === "number") return parsed;
+
+  if (!javaScriptRuntime.isNode && NODE_ONLY_COMMANDS.has(name)) {
+    guarded.printError(`vivarium ${name}: not supported on ${javaScriptRuntime.name}. Run it on Node.js.\n`);
+    return ExitCode.invalidInvocation;
+  }
 
   const { line, loadHandler } = parsed;
   const terminal = LOGGING_COMMANDS.has(name) ? options.terminal : guarded;

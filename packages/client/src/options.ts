@@ -2,6 +2,7 @@ import { type DetectorChoice, validateDetectorChoice } from "@vivarium/core/fail
 import type { ACL } from "@vivarium/core/protocol";
 import {
   type Clock,
+  javaScriptRuntime,
   type Network,
   NodeClock,
   NodeNetwork,
@@ -140,7 +141,8 @@ export interface ClientOptions {
   tracer?: ClientTracer;
   /**
    * Whether to emit `maybeExpired` after a process pause before any timer, immediate or promise continuation in the
-   * process runs. This adds a clock check of 0.2 to 0.4 µs to every callback and `await` in the process.
+   * process runs. This adds a clock check of 0.2 to 0.4 µs to every callback and `await` in the process. Bun has no hook
+   * for that check, so there the option is an error.
    *
    * Default: false. The event is then emitted before the client handles a response or call, and when `state` is read.
    */
@@ -281,6 +283,11 @@ export function resolveSettings(options: ClientOptions): Settings {
     network: options.network ?? (tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(tls)),
     random: options.random ?? new NodeRandom(),
   };
+  if (settings.stallGuard && javaScriptRuntime.asyncHooks === "nothing") {
+    throw new ClientOptionError(
+      `stallGuard: not supported on ${javaScriptRuntime.name}, which ignores node:async_hooks. Remove the option and read zk.state before you rely on the session, or use Node.js.`,
+    );
+  }
   const backoffProblem = optionsProblem(settings.backoff ?? {}, BACKOFF_OPTION_TYPES);
   if (backoffProblem !== undefined) throw new ClientOptionError(`backoff: ${backoffProblem}`);
   for (const identity of settings.auth) {

@@ -7,6 +7,7 @@
  */
 import { createHook, executionAsyncResource } from "node:async_hooks";
 import { performance } from "node:perf_hooks";
+import { javaScriptRuntime } from "@vivarium/core/runtime";
 import { CallerContext } from "./caller-context.ts";
 
 export interface GuardedSession {
@@ -22,12 +23,25 @@ const guardedSessions = new Set<GuardedSession>();
 /** No guarded session needs a check before this time. */
 let earliestMs = Number.POSITIVE_INFINITY;
 
-const hook = createHook({
-  before() {
-    // The client switches contexts in the middle of its own steps, which a check must not interrupt.
-    if (performance.now() >= earliestMs && !(executionAsyncResource() instanceof CallerContext)) checkAll();
-  },
-});
+function before(): void {
+  // The client switches contexts in the middle of its own steps, which a check must not interrupt.
+  if (performance.now() >= earliestMs && !(executionAsyncResource() instanceof CallerContext)) checkAll();
+}
+
+/** Calls `before` ahead of every callback and promise continuation, until the returned function is called. */
+function installHooks(): () => void {
+  const hook = createHook({ before }).enable();
+  const removePromiseHook =
+    javaScriptRuntime.asyncHooks === "callbacks"
+      ? process.getBuiltinModule("node:v8").promiseHooks.onBefore(before)
+      : undefined;
+  return () => {
+    hook.disable();
+    removePromiseHook?.();
+  };
+}
+
+let removeHooks = (): void => {};
 
 function checkAll(): void {
   const nowMs = performance.now();
@@ -38,11 +52,11 @@ function checkAll(): void {
 
 /** Starts guarding a session. Call it again whenever `expiryCheckAtMs` may have decreased. */
 export function guard(session: GuardedSession): void {
-  if (guardedSessions.size === 0) hook.enable();
+  if (guardedSessions.size === 0) removeHooks = installHooks();
   guardedSessions.add(session);
   earliestMs = Math.min(earliestMs, session.expiryCheckAtMs());
 }
 
 export function unguard(session: GuardedSession): void {
-  if (guardedSessions.delete(session) && guardedSessions.size === 0) hook.disable();
+  if (guardedSessions.delete(session) && guardedSessions.size === 0) removeHooks();
 }

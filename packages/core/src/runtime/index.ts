@@ -55,6 +55,7 @@ export { type CallerOrigin, InProcessNetwork } from "./in-process-network.ts";
 export { type IoThreadContext, type IoThreadServices, runIoThread } from "./io-threads/run-io-thread.ts";
 export { threadHandshake } from "./io-threads/thread-handshake.ts";
 export { ThreadedNetwork, type ThreadedNetworkOptions } from "./io-threads/threaded-network.ts";
+export { type JavaScriptRuntime, javaScriptRuntime } from "./javascript-runtime.ts";
 export { KillableClock } from "./killable-clock.ts";
 export * from "./log/index.ts";
 export { type DiskOperation, MemoryDisk, type MemoryDiskOptions } from "./memory-disk.ts";

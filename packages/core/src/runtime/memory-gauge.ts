@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
+import { javaScriptRuntime } from "./javascript-runtime.ts";
 
 /** Reports this process's memory usage and limits. */
 export interface MemoryGauge {
@@ -12,7 +13,7 @@ export interface MemoryGauge {
   /** Returns the remaining address space in bytes, which is infinite unless limited with `ulimit -v`. */
   addressSpaceLeftBytes(): number;
   /** Forces garbage collections. Undefined where that is not possible. */
-  readonly collector?: GarbageCollector;
+  readonly collector?: GarbageCollector | undefined;
 }
 
 interface GarbageCollector {
@@ -51,7 +52,7 @@ export const unlimitedMemory: MemoryGauge = {
 const TOTAL_CACHE_MS = 1000;
 
 export class NodeMemoryGauge implements MemoryGauge {
-  readonly collector: GarbageCollector = v8Collector;
+  readonly collector: GarbageCollector | undefined = javaScriptRuntime.hasV8Heap ? v8Collector : undefined;
   readonly #addressSpaceBytes: number;
   #totalBytes = 0;
   #refreshedMs = Number.NEGATIVE_INFINITY;
@@ -70,6 +71,8 @@ export class NodeMemoryGauge implements MemoryGauge {
   }
 
   get heapBytes(): number {
+    // Bun has no heap limit. It reports a number that grows with the heap.
+    if (!javaScriptRuntime.hasV8Heap) return this.totalBytes;
     return Math.min(process.getBuiltinModule("node:v8").getHeapStatistics().heap_size_limit, this.totalBytes);
   }
 

@@ -4,11 +4,13 @@
  *
  * Each function does nothing if the internals are disabled or this version of Node.js does not have them. Callers
  * then fall back to documented APIs, where there are any. The server setting `useNodeInternals=false` disables them.
+ * They are never used on Bun and Deno, which have properties of the same names that behave differently.
  */
 import type { Server as HttpServer } from "node:http";
 import net from "node:net";
 import process from "node:process";
 import type { Server as TlsServer } from "node:tls";
+import { javaScriptRuntime } from "./javascript-runtime.ts";
 
 interface Handle {
   readonly fd?: unknown;
@@ -17,11 +19,11 @@ interface Handle {
   getPeerX509Certificate?(): unknown;
 }
 
-let isEnabled = true;
+let isEnabled = javaScriptRuntime.isNode;
 
 /** Enables or disables the use of undocumented Node.js APIs for the entire process. They are enabled by default. */
 export function setNodeInternalsEnabled(enabled: boolean): void {
-  isEnabled = enabled;
+  isEnabled = enabled && javaScriptRuntime.isNode;
 }
 
 function handleOf(socket: net.Socket): Handle | undefined {

@@ -5,6 +5,7 @@ import type tls from "node:tls";
 import { acceptPriority } from "./accept-priority.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
+import { javaScriptRuntime } from "./javascript-runtime.ts";
 import { addressesOf, lookupFor, nameLookup } from "./name-lookup.ts";
 import {
   type Connection,
@@ -188,9 +189,9 @@ let sharedReadBuffer: Uint8Array | null = null;
 
 /**
  * Whether connections can share one read buffer. On Windows they cannot, because reads of several connections are in
- * flight at once.
+ * flight at once. Bun and Deno do not say when they fill the buffer.
  */
-const CAN_SHARE_READ_BUFFER = process.platform !== "win32";
+const CAN_SHARE_READ_BUFFER = javaScriptRuntime.isNode && process.platform !== "win32";
 
 function newBusyPoll(forMs: number): BusyPoll | null {
   if (forMs === 0 || availableParallelism() === 1) return null;

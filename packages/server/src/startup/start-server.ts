@@ -1,6 +1,6 @@
 /** Starts a server from its configuration, either standalone or as a member of an ensemble. */
 
-import { type Logger, setNodeInternalsEnabled, workingDirectory } from "@vivarium/core/runtime";
+import { javaScriptRuntime, type Logger, setNodeInternalsEnabled, workingDirectory } from "@vivarium/core/runtime";
 import { buildAuth } from "../auth/index.ts";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
 import type * as EnsembleModule from "../ensemble/index.ts";
@@ -15,6 +15,7 @@ import {
   watchForPauses,
 } from "../service/index.ts";
 import type { Traffic } from "../traffic/index.ts";
+import { requireRuntimeSupport } from "./runtime-support.ts";
 
 /** Options for {@link startServer}. */
 export interface StartServerOptions {
@@ -46,8 +47,8 @@ export async function loadEnsembleModule(): Promise<typeof EnsembleModule> {
  * Starts a standalone server or an ensemble member, depending on the configuration. It recovers the data from disk and
  * binds the ports. An ensemble member serves clients only after it has joined a quorum.
  *
- * @throws StorageError if the data cannot be recovered, ConfigError if a key store or plug-in cannot be loaded, or a
- *   system error such as EADDRINUSE if a port cannot be bound.
+ * @throws StorageError if the data cannot be recovered, ConfigError if a key store or plug-in cannot be loaded or
+ *   the runtime does not support a setting, or a system error such as EADDRINUSE if a port cannot be bound.
  * @example
  * import { createLogger } from "@vivarium/core/runtime";
  *
@@ -59,6 +60,11 @@ export async function loadEnsembleModule(): Promise<typeof EnsembleModule> {
  */
 export async function startServer(options: StartServerOptions): Promise<RunningServer> {
   const { config, logger, environment } = options;
+  requireRuntimeSupport(config);
+  if (!javaScriptRuntime.isNode)
+    logger.warn("the server is experimental on this runtime; use Node.js in production", {
+      runtime: javaScriptRuntime.name,
+    });
   if (!config.useNodeInternals) setNodeInternalsEnabled(false);
   // Node.js cannot start a worker thread without a working directory.
   const usesIoThreads = config.ioThreads > 0 && workingDirectory() !== undefined;
@@ -116,6 +122,7 @@ async function startIn(
  * @throws ConfigError
  */
 export async function checkServer({ config, logger }: Pick<StartServerOptions, "config" | "logger">): Promise<void> {
+  requireRuntimeSupport(config);
   const environment = await withTls(config, logger, createEnvironment(), undefined);
   environment.handshakes.close?.();
   await buildAuth({ config, environment, logger });

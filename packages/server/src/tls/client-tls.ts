@@ -1,7 +1,7 @@
 /** TLS for the command-line clients, from the `zookeeper.ssl.*` properties of Apache's Java client. */
 import type { TLSSocket } from "node:tls";
-import { NodeClock, type TlsOptions } from "@vivarium/core/runtime";
-import type { TlsSettings } from "../config/index.ts";
+import { javaScriptRuntime, NodeClock, type TlsOptions } from "@vivarium/core/runtime";
+import { ConfigError, type TlsSettings } from "../config/index.ts";
 import { chainOf, serverCertificateProblem } from "./client-certificate.ts";
 import { HostCheck } from "./host-check.ts";
 import { systemResolver } from "./host-resolver.ts";
@@ -21,9 +21,15 @@ export interface ClientTlsOptions {
 /**
  * Reads the stores, and returns the client's `tls` option. A later connection reads them again if they have changed.
  *
- * @throws ConfigError if a store or a password cannot be used
+ * @throws ConfigError if a store or a password cannot be used, or the runtime is not Node.js
  */
 export async function openClientTls(options: ClientTlsOptions): Promise<TlsOptions> {
+  // The checks below depend on OpenSSL's verdict on the chain and the CRLs.
+  if (!javaScriptRuntime.isNode) {
+    const message = `not supported on ${javaScriptRuntime.name}`;
+    const hint = "Run the command on Node.js, or use the options --ca, --cert and --key instead.";
+    throw new ConfigError([{ file: undefined, line: undefined, key: "zookeeper.client.secure", message, hint }]);
+  }
   const { settings, matchesByAddress, otherNames = [], onWarning } = options;
   const files = { settings, prefix: "zookeeper.ssl.", file: undefined };
   let version = await filesVersionOf(files);

@@ -2,6 +2,7 @@
 import { constants, type X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createSecureContext, type SecureContext, type SecureContextOptions, type SecureVersion } from "node:tls";
+import { javaScriptRuntime } from "@vivarium/core/runtime";
 import { ConfigError, type TlsSettings } from "../config/index.ts";
 import { weakHashOf } from "./certificate-checks.ts";
 import { namesakesIn } from "./certificate-path.ts";
@@ -128,8 +129,8 @@ async function loadFiles(files: TlsFiles): Promise<LoadedFiles> {
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET,
     // Without a session ID context, OpenSSL rejects a client with a certificate that tries to resume a session.
     sessionIdContext: "vivarium",
-    // Without DH parameters, the TLS_DHE suites are unavailable even if they are configured.
-    dhparam: "auto",
+    // Without DH parameters, the TLS_DHE suites are unavailable even if they are configured. Bun rejects the option.
+    ...(javaScriptRuntime.isNode && { dhparam: "auto" }),
     ciphers,
   };
   let trusted: readonly X509Certificate[] = [];
