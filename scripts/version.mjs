@@ -10,7 +10,7 @@ const VERSION_SOURCE = "packages/server/src/service/version.ts";
 const dependencies = /(?<="(?:@vivarium\/[\w-]+|vivarium)": ")\d[^"]*/g;
 const lockedWorkspaces = /(?<="(?:packages\/[\w-]+|tests\/[\w-]+|benchmarks)": \{[^{}]*"version": ")[^"]+/g;
 /** An image tag, a tarball or a server's version string, such as `vivarium:VERSION` or `vivarium-VERSION.tgz`. */
-const artifacts = /(?<=vivarium[:-])\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?/g;
+const artifacts = /(?<=vivarium(?:-[a-z]+)?[:-])\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?/g;
 /** These pages record the version that was measured. */
 const measurements = /\/(performance|powered-by)\.md$/;
 

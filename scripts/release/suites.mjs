@@ -39,6 +39,7 @@ export const suites = [
   { name: "docs-commands", commands: ["npm run docs -- --commands"] },
   { name: "packages", commands: ["npm run packages -- --all"] },
   { name: "nextjs", commands: ["npm run test:nextjs"] },
+  { name: "platforms", commands: ["npm run test:platforms"] },
   { name: "rehearsal", commands: ["npm run release:rehearse"] },
   { name: "detectors", commands: ["npm run detectors -- --check"] },
   { name: "integration", commands: ["npm run test:integration"] },

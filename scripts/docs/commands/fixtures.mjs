@@ -37,6 +37,7 @@ export const commonRules = [
   { when: /^npm run test:release/, skip: "takes hours, and runs this test" },
   { when: /^npm run bench\b/, skip: "takes minutes and needs an idle machine" },
   { when: /^npm run soak\b/, skip: "takes minutes; the release tests run it" },
+  { when: /^npm run test:platforms/, skip: "takes minutes; the release tests run it" },
   { when: /^npm run test:kubernetes/, skip: "needs a Kubernetes cluster; the nightly workflow runs it" },
   { when: /^npm install/, skip: "nothing is published yet; npm run packages installs the tarballs" },
 ];
@@ -94,6 +95,7 @@ export const fixtures = {
     rules: [
       { when: /^npm run (tarballs|single-file)/, skip: "rebuilds the checkout; npm run packages tests the same build" },
       { when: /^docker /, skip: "needs Docker" },
+      { when: /^(pnpm|yarn) /, skip: "covered by npm run test:platforms" },
       { when: /^node vivarium\.mjs/, skip: "npm run packages builds and runs the single file" },
     ],
   },

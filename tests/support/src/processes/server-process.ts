@@ -30,6 +30,8 @@ export interface ServerOptions {
   readonly preload?: URL;
   /** The entry point of another build of the command. Default: {@link COMMAND}. */
   readonly entryPoint?: string;
+  /** The program and arguments that run the entry point, such as those of Bun. Default: this Node.js. */
+  readonly launcher?: readonly string[];
   /** Receives every line that the server prints. */
   readonly onLine?: (line: string) => void;
 }
@@ -46,7 +48,9 @@ export class ServerProcess {
   /** True until the log has shown that TEST_IO_THREADS took effect. */
   #awaitsIoThreads: boolean;
 
-  constructor({ dataDir, port, configFile, settings = {}, openFiles, preload, entryPoint, onLine }: ServerOptions) {
+  constructor(options: ServerOptions) {
+    const { dataDir, port, configFile, settings = {}, openFiles, preload, entryPoint, onLine } = options;
+    const { launcher = [process.execPath] } = options;
     this.port = port;
     const allSettings = { ...(TEST_IO_THREADS > 0 && { ioThreads: TEST_IO_THREADS }), ...settings };
     this.#awaitsIoThreads = TEST_IO_THREADS > 0 && Number(allSettings["ioThreads"]) > 0;
@@ -56,7 +60,7 @@ export class ServerProcess {
     const imports = preload === undefined ? [] : ["--import", preload.href];
     const args = [...imports, entryPoint ?? COMMAND, "server", ...file, ...locationArgs, ...settingArgs];
     const command = openFiles === undefined ? [] : ["sh", "-c", `ulimit -n ${openFiles}; exec "$0" "$@"`];
-    const [program, ...rest] = [...command, process.execPath, ...args] as [string, ...string[]];
+    const [program, ...rest] = [...command, ...launcher, ...args] as [string, ...string[]];
     this.#child = spawn(program, rest, { stdio: ["ignore", "pipe", "pipe"] });
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       stream?.setEncoding("utf8").on("data", (text: string) => {
