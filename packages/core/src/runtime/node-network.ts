@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import net from "node:net";
 import { availableParallelism } from "node:os";
 import type tls from "node:tls";
+import { UsageError } from "../base/index.ts";
 import { acceptPriority } from "./accept-priority.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
@@ -109,12 +110,26 @@ export interface TlsOptions {
   /**
    * For what the other options cannot express, such as Java key stores. Called for each connection attempt. The result is
    * passed to `tls.connect` and overrides the other options. If it has `verify`, the connection is used only after that
-   * has resolved.
+   * has resolved. On Bun and Deno, it may return only `host`, `port`, `servername`, `ca`, `cert`, `key` and `minVersion`.
    */
   configure?: (host: string) => Promise<tls.ConnectionOptions & { verify?: (socket: tls.TLSSocket) => Promise<void> }>;
 }
 
 type TlsConnectOptions = Awaited<ReturnType<NonNullable<TlsOptions["configure"]>>>;
+
+/** The options of `configure` that take effect on Bun and Deno. Others can be ignored there, as `crl` is on Deno. */
+const PORTABLE_TLS_OPTIONS = new Set(["host", "port", "servername", "ca", "cert", "key", "minVersion"]);
+
+/** Refuses an option that the runtime might ignore, so that a connection is never less secure than its caller asked. */
+function portable(options: TlsConnectOptions = {}): TlsConnectOptions {
+  if (javaScriptRuntime.isNode) return options;
+  const [name] =
+    Object.entries(options).find(([key, value]) => value !== undefined && !PORTABLE_TLS_OPTIONS.has(key)) ?? [];
+  if (name === undefined) return options;
+  throw new UsageError(
+    `the option ${name} of tls.configure is not supported on ${javaScriptRuntime.name}; remove it, or use Node.js`,
+  );
+}
 
 /** Opens TLS connections, such as a client's to the secureClientPort. `onConnect` is called after the TLS handshake. */
 export class NodeTlsNetwork implements Pick<Network, "connect" | "lookup"> {
@@ -129,7 +144,11 @@ export class NodeTlsNetwork implements Pick<Network, "connect" | "lookup"> {
     this.#loadOptions(target)
       .then((options) => connection.connectTls(options, target.timeoutMs))
       .catch((error: Error) =>
-        connection.onClose(new Error(`the TLS files cannot be read: ${error.message}`, { cause: error })),
+        connection.onClose(
+          error instanceof UsageError
+            ? error
+            : new Error(`the TLS files cannot be read: ${error.message}`, { cause: error }),
+        ),
       );
     return connection;
   }
@@ -154,7 +173,7 @@ export class NodeTlsNetwork implements Pick<Network, "connect" | "lookup"> {
       ...(caFile === undefined ? {} : { ca: await readFile(caFile) }),
       ...(certFile === undefined ? {} : { cert: await readFile(certFile) }),
       ...(keyFile === undefined ? {} : { key: await readFile(keyFile) }),
-      ...(await configure?.(host)),
+      ...portable(await configure?.(host)),
     };
   }
 }
