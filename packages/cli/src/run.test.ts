@@ -1,12 +1,12 @@
 // cspell:ignore sevrer
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { DirectoryLockedError } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "@vivarium/server/internal/config";
 import { StorageError } from "@vivarium/server/internal/storage";
+import { createTempDirectory } from "@vivarium/test-support";
 import type { ServerHandle, StartServer } from "./commands/server/server-command.ts";
 import { run } from "./run.ts";
 import { FakeTerminal } from "./testing/fake-terminal.ts";
@@ -97,9 +97,8 @@ test("the banner shows the address, the data directory and how to connect", asyn
   assert.equal(terminal.listeners, 0);
 });
 
-test("options override the configuration file, and warnings are logged before the server starts", async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-run-"));
-  t.after(() => rm(directory, { recursive: true }));
+test("options override the configuration file, and warnings are logged before the server starts", async () => {
+  const directory = createTempDirectory();
   const file = join(directory, "zoo.cfg");
   await writeFile(file, "dataDir=/d\u00e9\nclientPort=1\nsnpCount=4\nsnapCount=5\n", "latin1");
   const { terminal, configs, done } = command(["server", file, "--port", "7", "--host", "::1", "--set", "snapCount=6"]);

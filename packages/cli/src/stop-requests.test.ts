@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { requestStop } from "./stop-requests.ts";
 
 for (const [platform, childPlatform, expected, title] of [
@@ -15,7 +13,7 @@ for (const [platform, childPlatform, expected, title] of [
   const skip = process.platform === "win32" && expected.length > 0;
   test(`a stop request on ${platform} ${title}`, { skip }, async (t) => {
     // Except on Windows, the name of the pipe is a socket file in the working directory.
-    const [previous, directory] = [process.cwd(), mkdtempSync(join(tmpdir(), "vivarium-stop-"))];
+    const [previous, directory] = [process.cwd(), createTempDirectory()];
     process.chdir(directory);
     const program = `
       const { acceptStopRequests } = await import(${JSON.stringify(new URL("./stop-requests.js", import.meta.url).href)});
@@ -27,7 +25,6 @@ for (const [platform, childPlatform, expected, title] of [
     t.after(() => {
       child.kill("SIGKILL");
       process.chdir(previous);
-      rmSync(directory, { recursive: true });
     });
     const exited = once(child, "exit");
     await once(child.stdout, "data");

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import tls from "node:tls";
 import { fileURLToPath } from "node:url";
 import { FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
 import { NodeTlsNetwork } from "@vivarium/core/runtime";
+import { createTempDirectory } from "@vivarium/test-support";
 import { type ClientOptions, ConnectionLossError, connect, ZooKeeper } from "./index.ts";
 
 const pem = (name: string): string => fileURLToPath(new URL(`../src/testdata/${name}.pem`, import.meta.url));
@@ -116,7 +116,7 @@ test("a connection to a resolved address verifies the certificate against the na
 
 test("renewed certificate files are used from the next attempt on", async () => {
   const server = await startTlsServer();
-  const directory = mkdtempSync(join(tmpdir(), "vivarium-tls-"));
+  const directory = createTempDirectory();
   try {
     const caFile = join(directory, "ca.pem");
     const files = { caFile, certFile: pem("client"), keyFile: pem("client-key") };
@@ -143,7 +143,6 @@ test("renewed certificate files are used from the next attempt on", async () => 
     await zk.close();
   } finally {
     server.stop();
-    rmSync(directory, { recursive: true });
   }
 });
 

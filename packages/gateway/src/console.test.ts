@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { errorOf, type GatewayFixture, startGateway } from "./testing/gateway-fixture.ts";
 
 async function startGatewayWithConsole(t: TestContext, isWritable: boolean): Promise<GatewayFixture> {
-  const folder = mkdtempSync(join(tmpdir(), "console-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = createTempDirectory();
   writeFileSync(join(folder, "index.html"), "<p>page</p>");
   return startGateway(t, { console: { folder, isWritable } });
 }
@@ -76,8 +75,7 @@ test("a signed-in user has the permissions of that identity until signing out", 
 });
 
 test("the console serves the smallest accepted encoding, and only hashed files are immutable", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "console-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = createTempDirectory();
   for (const name of ["a.js", "a.js.gz", "a.js.br", "b-ABCD1234.js"]) writeFileSync(join(folder, name), "");
   const fixture = await startGateway(t, { console: { folder, isWritable: false } });
   const cases = [

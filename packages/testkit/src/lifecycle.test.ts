@@ -1,19 +1,15 @@
 /** Restarting, killing and stopping a test server. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { after, test } from "node:test";
+import { rmSync } from "node:fs";
+import { test } from "node:test";
 import { type ClientOptions, CreateMode } from "@vivarium/client";
+import { createTempDirectory } from "@vivarium/test-support";
 import { TestServer, type TestServerOptions } from "./index.ts";
-
-const tempDirectory = mkdtempSync(join(tmpdir(), "vivarium-testkit-life-"));
-after(() => rmSync(tempDirectory, { recursive: true }));
 
 const fastReconnect: ClientOptions = { backoff: { firstMs: 1, maxMs: 5 } };
 const storageKinds: [name: string, options: () => TestServerOptions][] = [
   ["in memory", () => ({})],
-  ["in a directory", () => ({ dataDir: mkdtempSync(join(tempDirectory, "data-")) })],
+  ["in a directory", () => ({ dataDir: createTempDirectory() })],
 ];
 
 for (const [name, options] of storageKinds) {
@@ -97,7 +93,7 @@ test("a killed server throws on use and can be restarted", async () => {
 });
 
 test("a server that fails reports the cause", async () => {
-  const dataDir = mkdtempSync(join(tempDirectory, "gone-"));
+  const dataDir = createTempDirectory();
   const server = await TestServer.start({ dataDir, settings: { preAllocSize: 0, snapCount: 2 } });
   const client = await server.connect();
   rmSync(dataDir, { recursive: true });

@@ -1,10 +1,10 @@
 /** Tests the node:test fixtures, both directly and through test files run in a child process. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { serverTest } from "./node-test.ts";
 
 const dedicatedTest = serverTest();
@@ -33,8 +33,7 @@ for (const round of [1, 2]) {
   });
 }
 
-const tempDirectory = mkdtempSync(join(tmpdir(), "vivarium-fixtures-"));
-after(() => rmSync(tempDirectory, { recursive: true }));
+const tempDirectory = createTempDirectory();
 const entryPoint = new URL("./node-test.js", import.meta.url).href;
 
 /** Runs a test file in a child process and returns the runner's exit code and output. */

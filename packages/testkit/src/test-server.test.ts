@@ -1,17 +1,15 @@
 /** A test server without faults: clients, nodes, options. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { ConnectionLossError, CreateMode, connect } from "@vivarium/client";
 import { ConfigError } from "@vivarium/server/internal/config";
+import { createTempDirectory } from "@vivarium/test-support";
 import { TestServer, type TestServerOptions } from "./index.ts";
 import { serverTest } from "./node-test.ts";
 
-const tempDirectory = mkdtempSync(join(tmpdir(), "vivarium-testkit-"));
-after(() => rmSync(tempDirectory, { recursive: true }));
+const tempDirectory = createTempDirectory();
 
 for (const time of ["real", "virtual"] as const) {
   const test = serverTest({ time });

@@ -1,11 +1,11 @@
 /** Runs the help example of every command, with the nodes, files and programs that the examples refer to. */
 import assert from "node:assert/strict";
-import { copyFile, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { copyFile, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { after, before, test } from "node:test";
+import { before, test } from "node:test";
 import { CreateMode } from "@vivarium/client";
+import { createTempDirectory } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { commands } from "./commands/index.ts";
 import { runShell } from "./run-shell.ts";
@@ -44,7 +44,7 @@ const EXPECTED_ERRORS: Readonly<Record<string, RegExp>> = { reconfig: /reconfig/
 
 let folder: string;
 before(async () => {
-  folder = await mkdtemp(join(tmpdir(), "vivarium-examples-"));
+  folder = createTempDirectory();
   process.chdir(folder);
   Object.assign(process.env, { PATH: `${folder}:${process.env["PATH"]}`, VISUAL: "editor" });
   for (const name of PROGRAMS) await writeFile(name, '#!/bin/sh\necho "$@" >> ran\n', { mode: 0o755 });
@@ -59,7 +59,6 @@ before(async () => {
   const names = (await readdir(files)).filter((name) => /^\w+\.\w+$/.test(name)).sort((a, b) => zxidOf(a) - zxidOf(b));
   for (const name of names) await copyFile(join(files, name), join(files, name.replace(/\w+$/, "100000001")));
 });
-after(() => rm(folder, { recursive: true }));
 
 for (const { name, example } of commands) {
   test(`the help example of ${name} works: ${example}`, async (t) => {

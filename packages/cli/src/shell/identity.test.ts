@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { commands } from "./commands/index.ts";
 import { clientIdentity } from "./identity.ts";
 import { readInvocation } from "./invocation.ts";
@@ -11,7 +11,7 @@ const identity = (args: string, environment: NodeJS.ProcessEnv = {}) =>
   clientIdentity(readInvocation(args.split(" "), commands).identity, environment);
 
 test("TLS and SASL options become client options, with passwords from a file or the environment", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "vivarium-identity-"));
+  const folder = createTempDirectory();
   const [secret, properties, java] = ["secret", "client.properties", "java.properties"].map((name) =>
     join(folder, name),
   ) as [string, string, string];
@@ -50,12 +50,10 @@ test("TLS and SASL options become client options, with passwords from a file or 
     [`-client-configuration ${java} host:1`, /keyStore\.location: \/me\.jks cannot be used/],
   ];
   for (const [args, message] of rejected) await assert.rejects(identity(args), { name: "UsageError", message }, args);
-  await rm(folder, { recursive: true });
 });
 
-test("Java's system properties select the SASL login, and no security property is dropped silently", async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), "vivarium-identity-"));
-  t.after(() => rm(folder, { recursive: true }));
+test("Java's system properties select the SASL login, and no security property is dropped silently", async () => {
+  const folder = createTempDirectory();
   const jaas = `java.security.auth.login.config=${join(folder, "jaas.conf")}`;
   await writeFile(
     join(folder, "jaas.conf"),

@@ -1,10 +1,10 @@
 // An empty variable turns `/$APP` into `/`. No command may then delete nodes without --no-preserve-root.
 
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { commands } from "./commands/index.ts";
 import { runShellScript, runShellWith } from "./testing/run-script.ts";
@@ -14,8 +14,8 @@ const TREE_FILE = '{"/":null,"/port":"80"}';
 /** In the scripts, FILE is a tree file, JSON is its URL, and HOST is the server. */
 async function start(t: TestContext, chroot = "") {
   const server = await TestServer.start();
-  const folder = await mkdtemp(join(tmpdir(), "vivarium-root-"));
-  t.after(() => Promise.all([server.stop(), rm(folder, { recursive: true })]));
+  const folder = createTempDirectory();
+  t.after(() => server.stop());
   const file = join(folder, "app.json");
   await writeFile(file, TREE_FILE);
   await runShellScript(server, [`create -p ${chroot}/kafka/brokers`, `create -p ${chroot}/template/port 80`]);

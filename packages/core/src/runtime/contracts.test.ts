@@ -3,12 +3,15 @@
  * implementations are tested in tests/simulation.
  */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { after } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { clockContract, diskContract, networkContract, randomContract } from "@vivarium/test-support";
+import {
+  clockContract,
+  createTempDirectory,
+  diskContract,
+  networkContract,
+  randomContract,
+} from "@vivarium/test-support";
 import {
   canSharePort,
   MemoryDisk,
@@ -23,8 +26,6 @@ import {
 } from "./index.ts";
 
 const passThrough = <T>(promise: Promise<T>): Promise<T> => promise;
-const tempDirectory = mkdtempSync(join(tmpdir(), "vivarium-runtime-"));
-after(() => rmSync(tempDirectory, { recursive: true }));
 const entry = new URL("./io-threads/testing/io-thread-main.js", import.meta.url);
 const threaded = await ThreadedNetwork.start({ entry, threads: canSharePort() ? 2 : 1, onFatal: assert.ifError });
 after(() => threaded.close());
@@ -62,7 +63,7 @@ networkContract("MemoryNetwork without latency, in real time", () => {
 
 diskContract("NodeDisk", () => ({
   disk: new NodeDisk(),
-  directory: mkdtempSync(join(tempDirectory, "disk-")),
+  directory: createTempDirectory(),
   settle: passThrough,
 }));
 diskContract("MemoryDisk", () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { chmod, chown, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { chmod, chown, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { replaceFile } from "./file-modes.ts";
 import { NodeDisk } from "./node-disk.ts";
 
@@ -10,12 +10,9 @@ const posix = { skip: process.platform === "win32" };
 const modeOf = async (path: string): Promise<number> => (await stat(path)).mode & 0o777;
 
 async function directoryFor(t: TestContext, umask: number): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-modes-"));
+  const directory = createTempDirectory();
   const previousUmask = process.umask(umask);
-  t.after(() => {
-    process.umask(previousUmask);
-    return rm(directory, { recursive: true });
-  });
+  t.after(() => process.umask(previousUmask));
   return directory;
 }
 

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdtempSync, rmSync, statSync, symlinkSync } from "node:fs";
+import { cpSync, rmSync, statSync, symlinkSync } from "node:fs";
 import net from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { NodeDisk } from "./index.ts";
 import { holderOf, lockDirectory } from "./node-directory-lock.ts";
 import { flockDirectory } from "./node-flock.ts";
@@ -15,18 +15,12 @@ const notLinux = process.platform !== "linux";
 const UNSHARE = ["unshare", "--user", "--map-root-user", "--net"];
 const canUnshare = spawnSync("unshare", [...UNSHARE.slice(1), "true"]).status === 0;
 
-function createTempDirectory(t: TestContext): string {
-  const directory = mkdtempSync(join(tmpdir(), "vivarium-lock-"));
-  t.after(() => rmSync(directory, { recursive: true }));
-  return directory;
-}
-
 for (const [holderDescription, prefix, skip] of [
   ["another process", [], false],
   ["a process in another network namespace", UNSHARE, !canUnshare],
 ] as const) {
   test(`a directory locked by ${holderDescription} is refused until that process is killed`, { skip }, async (t) => {
-    const directory = createTempDirectory(t);
+    const directory = createTempDirectory();
     const program = `
       const { NodeDisk } = await import(${JSON.stringify(new URL("./index.js", import.meta.url).href)});
       await new NodeDisk().lock(${JSON.stringify(directory)}, "vivarium server, port 2181");
@@ -47,8 +41,8 @@ for (const [holderDescription, prefix, skip] of [
   });
 }
 
-test("the flock alone excludes a server, as it does between containers", { skip: notLinux }, async (t) => {
-  const directory = createTempDirectory(t);
+test("the flock alone excludes a server, as it does between containers", { skip: notLinux }, async () => {
+  const directory = createTempDirectory();
   const flock = await flockDirectory(directory);
   assert.ok(flock.kind === "locked");
   await assert.rejects(lockDirectory(directory, "us"), { name: "DirectoryLockedError" });
@@ -56,8 +50,8 @@ test("the flock alone excludes a server, as it does between containers", { skip:
   await (await lockDirectory(directory, "us")).release();
 });
 
-test("the socket lock alone is enough to exclude a server", { skip: notLinux }, async (t) => {
-  const directory = createTempDirectory(t);
+test("the socket lock alone is enough to exclude a server", { skip: notLinux }, async () => {
+  const directory = createTempDirectory();
   const { dev, ino, birthtimeNs } = statSync(directory, { bigint: true });
   const socketLock = net.createServer().listen(`\0vivarium/${dev}/${ino}/${birthtimeNs}`);
   await once(socketLock, "listening");
@@ -66,8 +60,8 @@ test("the socket lock alone is enough to exclude a server", { skip: notLinux }, 
   await (await lockDirectory(directory, "us")).release();
 });
 
-test("a locked directory can be copied, and the copy is not locked", { skip: notLinux }, async (t) => {
-  const [directory, copy] = [createTempDirectory(t), createTempDirectory(t)];
+test("a locked directory can be copied, and the copy is not locked", { skip: notLinux }, async () => {
+  const [directory, copy] = [createTempDirectory(), createTempDirectory()];
   const lock = await lockDirectory(directory, "us");
   cpSync(directory, copy, { recursive: true });
   await (await lockDirectory(copy, "another")).release();
@@ -75,8 +69,8 @@ test("a locked directory can be copied, and the copy is not locked", { skip: not
   await lock.release();
 });
 
-test("without the flock program, the lock warns and holds within the namespace", { skip: notLinux }, async (t) => {
-  const directory = createTempDirectory(t);
+test("without the flock program, the lock warns and holds within the namespace", { skip: notLinux }, async () => {
+  const directory = createTempDirectory();
   // A search of PATH would fail with EACCES if the user cannot read one of its directories.
   const lock = await lockDirectory(directory, "us", join(directory, "no-such-program"));
   assert.match(lock.warning ?? "", /does not exclude servers in other containers.*ENOENT/);
@@ -88,7 +82,7 @@ test("on Windows, the lock excludes a second server and its holder stays readabl
   // On other systems, the name of the pipe is a socket file in the working directory.
   const previous = process.cwd();
   t.after(() => process.chdir(previous));
-  const directory = createTempDirectory(t);
+  const directory = createTempDirectory();
   process.chdir(directory);
   const disk = new NodeDisk({ platform: "win32" });
   const lock = await disk.lock(directory, "first");
@@ -101,9 +95,8 @@ test("on Windows, the lock excludes a second server and its holder stays readabl
 
 test("a full disk does not prevent the lock, and the holder is recorded later", {
   skip: notLinux,
-}, async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "vivarium-lock-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+}, async () => {
+  const directory = createTempDirectory();
   const file = join(directory, "vivarium.lock");
   symlinkSync("/dev/full", file);
   const lock = await new NodeDisk().lock(directory, "first");

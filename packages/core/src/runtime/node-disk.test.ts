@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { NodeDisk } from "./index.ts";
 
 for (const [platform, expected, title] of [
@@ -10,8 +10,7 @@ for (const [platform, expected, title] of [
   ["linux", ["write with O_DSYNC"], "is one write with O_DSYNC"],
 ] as const) {
   test(`a durable write on ${platform} ${title}`, { skip: fs.constants.O_DSYNC === undefined }, async (t) => {
-    const directory = fs.mkdtempSync(join(tmpdir(), "vivarium-disk-"));
-    t.after(() => fs.rmSync(directory, { recursive: true }));
+    const directory = createTempDirectory();
     const file = await new NodeDisk({ platform }).open(join(directory, "log"), "create");
     const opens = t.mock.method(fs, "open");
     const calls: string[] = [];

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { constants, mkdtempSync, openSync, readdirSync, rmSync } from "node:fs";
+import { constants, openSync, readdirSync } from "node:fs";
 import { readdir } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { DiskCheck } from "./disk-check.ts";
 
 test("a hanging disk is reported, and repeated checks block only one thread", {
   skip: process.platform === "win32",
   timeout: 30_000,
 }, async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "vivarium-disk-check-"));
+  const directory = createTempDirectory();
   const check = new DiskCheck(
     directory,
     { stall: undefined, delay: undefined, limitMs: 5, track: (_path, work) => work },
@@ -22,7 +22,6 @@ test("a hanging disk is reported, and repeated checks block only one thread", {
   execFileSync("mkfifo", [pipe]);
   t.after(() => {
     openSync(pipe, constants.O_RDONLY | constants.O_NONBLOCK);
-    rmSync(directory, { recursive: true, force: true });
   });
   for (let attempt = 0; attempt < 8; attempt++) assert.match((await check.problem()) ?? "", /did not complete within/);
   assert.deepEqual(await readdir(directory), readdirSync(directory), "the thread pool is still usable");

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { collectLogs, silentLogger } from "@vivarium/core/runtime";
+import { createTempDirectory } from "@vivarium/test-support";
 import { ConfigError } from "../config/index.ts";
 import { loadAuthProviders } from "./load-auth-providers.ts";
 
@@ -11,9 +11,8 @@ const provider = (scheme: string): string => `export const createAuthProvider = 
   scheme: ${scheme}, isAuthenticated: true, authenticate() {}, isValid() {}, matches() {}, userName() {},
 });`;
 
-test("providers are loaded in order from the working directory, and receive the settings", async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-auth-"));
-  t.after(() => rm(directory, { recursive: true }));
+test("providers are loaded in order from the working directory, and receive the settings", async () => {
+  const directory = createTempDirectory();
   const installed = join(directory, "node_modules", "@me", "auth");
   await mkdir(installed, { recursive: true });
   await writeFile(join(installed, "package.json"), '{"name":"@me/auth","type":"module","exports":"./index.js"}');
@@ -31,9 +30,8 @@ test("providers are loaded in order from the working directory, and receive the 
   );
 });
 
-test("the error names a module that is missing, broken or not a provider", async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-auth-"));
-  t.after(() => rm(directory, { recursive: true }));
+test("the error names a module that is missing, broken or not a provider", async () => {
+  const directory = createTempDirectory();
   await writeFile(join(directory, "other.mjs"), "export const something = 1;");
   await writeFile(join(directory, "empty.mjs"), "export const createAuthProvider = () => ({ scheme: 'x' });");
   await writeFile(join(directory, "throws.mjs"), "throw new TypeError('broken');");
@@ -62,9 +60,8 @@ test("the error names a module that is missing, broken or not a provider", async
   }
 });
 
-test("a provider that throws or returns a promise authenticates no client and leaks no secret", async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-auth-"));
-  t.after(() => rm(directory, { recursive: true }));
+test("a provider that throws or returns a promise authenticates no client and leaks no secret", async () => {
+  const directory = createTempDirectory();
   const methods = (body: string) =>
     ["authenticate(auth)", "isValid(auth)", "matches(auth)", "userName(auth)"]
       .map((head) => `${head} { ${body} }`)

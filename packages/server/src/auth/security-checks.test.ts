@@ -1,12 +1,12 @@
 // Security checks that the end-to-end server tests do not cover.
 
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { sessionPassword } from "@vivarium/core/protocol";
 import { SeededRandom, silentLogger, VirtualClock } from "@vivarium/core/runtime";
+import { createTempDirectory } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
 import { buildAuth } from "./build-auth.ts";
 import { CredentialExpiry } from "./credential-expiry.ts";
@@ -20,9 +20,8 @@ function authWith(settings: Record<string, string> = {}) {
   return buildAuth({ config: parseConfig({ overrides }).config, environment, logger: silentLogger });
 }
 
-async function fileWith(t: TestContext, name: string, text: string): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-access-"));
-  t.after(() => rm(directory, { recursive: true }));
+async function fileWith(name: string, text: string): Promise<string> {
+  const directory = createTempDirectory();
   await writeFile(join(directory, name), text);
   return join(directory, name);
 }
@@ -33,8 +32,8 @@ test("schemes that are not enabled are not available", async () => {
   assert.equal(registry.provider("digest"), undefined);
 });
 
-test("a short session secret is refused", async (t) => {
-  const file = await fileWith(t, "secret", `${"s".repeat(31)}\n`);
+test("a short session secret is refused", async () => {
+  const file = await fileWith("secret", `${"s".repeat(31)}\n`);
   await assert.rejects(authWith({ "session.secretFile": file }), /fewer than 32/);
 });
 
@@ -46,9 +45,8 @@ test("session 0 has no valid password", async () => {
   );
 });
 
-test("a plug-in authenticates only if it sets isAuthenticated and returns a list of identities", async (t) => {
+test("a plug-in authenticates only if it sets isAuthenticated and returns a list of identities", async () => {
   const module = await fileWith(
-    t,
     "plug-in.mjs",
     `export const createAuthProvider = () => ({
       scheme: "x", isAuthenticated: "no", authenticateAsync: async () => ({ ids: "bob" }),

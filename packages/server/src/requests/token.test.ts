@@ -2,12 +2,19 @@
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync, type KeyObject, sign as signBytes } from "node:crypto";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type ACL, CREATOR_ALL_ACL, Perms } from "@vivarium/core/protocol";
-import { auth, create, getData, type RawClient, type Request, summarizePackets } from "@vivarium/test-support";
+import {
+  auth,
+  create,
+  createTempDirectory,
+  getData,
+  type RawClient,
+  type Request,
+  summarizePackets,
+} from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const curve = { namedCurve: "P-256" };
@@ -22,9 +29,8 @@ const SETTINGS = {
   "token.superUser": "groups=admins",
 };
 
-async function keyFile(t: TestContext, ...keys: KeyObject[]): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-tokens-"));
-  t.after(() => rm(directory, { recursive: true }));
+async function keyFile(...keys: KeyObject[]): Promise<string> {
+  const directory = createTempDirectory();
   const file = join(directory, "jwks.json");
   await writeKeys(file, ...keys);
   return file;
@@ -35,7 +41,7 @@ async function writeKeys(file: string, ...keys: KeyObject[]): Promise<void> {
 }
 
 async function setup(t: TestContext, extraSettings: Record<string, string | boolean> = {}) {
-  const file = await keyFile(t, issuer.publicKey, rsa.publicKey);
+  const file = await keyFile(issuer.publicKey, rsa.publicKey);
   const bed = await TestBed.start({ ...SETTINGS, "token.jwks": file, ...extraSettings }, { readsFiles: true });
   t.after(() => bed.stop());
   return { bed, file };
@@ -173,8 +179,8 @@ test("during key rotation, a token without a key ID is verified against both key
   assert.deepEqual(outcomes, ["OK", "OK", "AUTHFAILED"]);
 });
 
-test("a key file without public keys fails startup, and the error does not quote its content", async (t) => {
-  const file = await keyFile(t, issuer.privateKey);
+test("a key file without public keys fails startup, and the error does not quote its content", async () => {
+  const file = await keyFile(issuer.privateKey);
   const start = () => TestBed.start({ ...SETTINGS, "token.jwks": file }, { readsFiles: true });
   await assert.rejects(start(), /it contains a private key/);
   await writeFile(file, "hunter2");

@@ -1,11 +1,11 @@
 // Secret-based session passwords, and which passwords each migration step issues and accepts.
 
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { sessionPassword } from "@vivarium/core/protocol";
+import { createTempDirectory } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const steps = [
@@ -14,9 +14,8 @@ const steps = [
   { passwords: "secret", issuesComputed: false, acceptsComputed: false },
 ];
 
-test("passwords derived from a secret survive a restart and differ from computed passwords", async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-session-"));
-  t.after(() => rm(directory, { recursive: true }));
+test("passwords derived from a secret survive a restart and differ from computed passwords", async () => {
+  const directory = createTempDirectory();
   const file = join(directory, "secret");
   await writeFile(file, `${"s".repeat(32)}\n`);
   const bed = await TestBed.start({ "session.secretFile": file }, { readsFiles: true });

@@ -1,17 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { loadConfig } from "./load-config.ts";
 
 test("a relative dynamicConfigFile is found beside zoo.cfg or, as on Apache, in the working directory", async (t) => {
-  const [home, previous] = [await mkdtemp(join(tmpdir(), "vivarium-config-")), process.cwd()];
+  const [home, previous] = [createTempDirectory(), process.cwd()];
   process.chdir(home);
-  t.after(async () => {
-    process.chdir(previous);
-    await rm(home, { recursive: true });
-  });
+  t.after(() => process.chdir(previous));
   await mkdir("conf");
   await writeFile("conf/members", "server.1=a:2888:3888\nserver.2=b:2888:3888\n");
   await writeFile("members", "server.1=another-ensemble:2888:3888\n");
@@ -26,9 +23,8 @@ test("a relative dynamicConfigFile is found beside zoo.cfg or, as on Apache, in 
 });
 
 for (const name of ["myid", "zoo.cfg.dynamic.next", "zoo.cfg.bak", "zoo.cfg.unlisted"]) {
-  test(`an unreadable ${name} is not taken for a missing one`, async (t) => {
-    const home = await mkdtemp(join(tmpdir(), "vivarium-config-"));
-    t.after(() => rm(home, { recursive: true }));
+  test(`an unreadable ${name} is not taken for a missing one`, async () => {
+    const home = createTempDirectory();
     const file = join(home, "zoo.cfg");
     await writeFile(file, "clientPort=0\ninitLimit=5\nsyncLimit=5\ndynamicConfigFile=members");
     await writeFile(join(home, "members"), "server.1=a:2888:3888\nserver.2=b:2888:3888\n");
@@ -38,9 +34,8 @@ for (const name of ["myid", "zoo.cfg.dynamic.next", "zoo.cfg.bak", "zoo.cfg.unli
   });
 }
 
-test("a standalone server with one server line does not need a readable myid", async (t) => {
-  const home = await mkdtemp(join(tmpdir(), "vivarium-config-"));
-  t.after(() => rm(home, { recursive: true }));
+test("a standalone server with one server line does not need a readable myid", async () => {
+  const home = createTempDirectory();
   await mkdir(join(home, "myid"));
   const settings = { dataDir: home, clientPort: "0", "server.1": "a:2888:3888" };
   const overrides = Object.entries(settings).map(([name, value]) => ({ name, value }));

@@ -1,14 +1,14 @@
 /** Checks that data directories written by Apache ZooKeeper 3.9.5 can be read and then rewritten byte for byte. */
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 import { Writer } from "@vivarium/core/jute";
 import { digestToBigInt, readTxn, writeTxn } from "@vivarium/core/protocol";
 import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/core/runtime";
+import { createTempDirectory } from "@vivarium/test-support";
 import {
   Compression,
   listLogs,
@@ -42,8 +42,7 @@ interface ExpectedTxn {
 
 const fixtures = fileURLToPath(new URL("../../src/storage/testdata/apache-3.9.5/", import.meta.url));
 const disk = new NodeDisk();
-const scratch = mkdtempSync(join(tmpdir(), "vivarium-fixtures-"));
-after(() => rmSync(scratch, { recursive: true }));
+const scratch = createTempDirectory();
 const hex = (value: bigint): string => `0x${BigInt.asUintN(64, value).toString(16)}`;
 
 async function contentOf(file: SnapshotFile): Promise<Buffer> {

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
-import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { NodeDisk } from "@vivarium/core/runtime";
+import { createTempDirectory } from "@vivarium/test-support";
 import { writeFileAtomically } from "./atomic-file.ts";
 
 test("a rewritten file and its copy keep the restrictive permissions of the original", {
   skip: process.platform === "win32",
 }, async () => {
-  const directory = mkdtempSync(join(tmpdir(), "vivarium-atomic-file-"));
+  const directory = createTempDirectory();
   const [file, copy, other] = ["zoo.cfg", "zoo.cfg.bak", "other"].map((name) => join(directory, name)) as [
     string,
     string,
@@ -25,5 +25,4 @@ test("a rewritten file and its copy keep the restrictive permissions of the orig
   assert.equal(readFileSync(file, "utf8"), "ssl.keyStore.password=new");
   assert.deepEqual([permissions(file), permissions(copy)], [0o600, 0o600]);
   assert.equal(permissions(other), 0o640 & ~process.umask());
-  rmSync(directory, { recursive: true });
 });

@@ -1,11 +1,11 @@
 // Key stores and trust stores as they look after years of renewals, on the client, quorum and admin ports.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, type TestContext, test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { type Connection, NodeClock, NodeTlsNetwork, silentLogger } from "@vivarium/core/runtime";
+import { createTempDirectory } from "@vivarium/test-support";
 import { openClientTls } from "./client-tls.ts";
 import { openHandshakes } from "./open-handshakes.ts";
 import { ReloadingContext } from "./reloading-context.ts";
@@ -14,8 +14,7 @@ import { checkStrictness } from "./strictness.ts";
 import { type IssuedCertificate, type IssueOptions, issue, pemOf } from "./testing/certificates.ts";
 import { clientSettings, configOf, SecurePort, type Settings } from "./testing/secure-port.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "vivarium-tls-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = createTempDirectory();
 
 function store(owners: readonly IssuedCertificate[], others: readonly IssuedCertificate[] = []): string {
   const path = join(directory, randomUUID());

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { type IssuedCertificate, type IssueOptions, issue, pemOf } from "./testing/certificates.ts";
 import { clientSettings, SecurePort } from "./testing/secure-port.ts";
 
@@ -17,8 +17,7 @@ const cross = ({ name, key }: IssuedCertificate, issuer: IssuedCertificate, opti
 const rootOfA = (options: IssueOptions) => issue("a", { isCa: true, key: a.key, ...options });
 
 async function portThatTrusts(t: TestContext, trusted: readonly IssuedCertificate[]): Promise<SecurePort> {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-tls-"));
-  t.after(() => rm(directory, { recursive: true }));
+  const directory = createTempDirectory();
   const trustStore = join(directory, "trust.pem");
   await writeFile(trustStore, pemOf([], trusted));
   const port = await SecurePort.open({ ...clientSettings, "ssl.trustStore.location": trustStore });

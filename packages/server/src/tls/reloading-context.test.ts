@@ -1,17 +1,16 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, mkdtempSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { type Clock, collectLogs, NodeClock } from "@vivarium/core/runtime";
+import { createTempDirectory } from "@vivarium/test-support";
 import { ReloadingContext } from "./reloading-context.ts";
 import { type IssuedCertificate, issue } from "./testing/certificates.ts";
 import { configOf } from "./testing/secure-port.ts";
 import { testdata } from "./testing/testdata.ts";
 import { loadContext, type TlsFiles } from "./tls-context.ts";
 
-const root = mkdtempSync(join(tmpdir(), "reloading-context-"));
-after(() => rmSync(root, { recursive: true }));
+const root = createTempDirectory();
 
 /** Writes a Secret volume as the kubelet does: the files are links into `..data`, a link that is swapped atomically. */
 function writeSecret(volume: string, certificate: IssuedCertificate, key = certificate.key): void {

@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
 import { connect, createServer as createTlsServer } from "node:tls";
 import { type Connection, NodeClock, NodeNetwork, NodeTlsNetwork, silentLogger } from "@vivarium/core/runtime";
+import { createTempDirectory } from "@vivarium/test-support";
 import { openClientTls } from "./client-tls.ts";
 import { Https } from "./https.ts";
 import { openHandshakes } from "./open-handshakes.ts";
@@ -20,12 +20,9 @@ import { configOf, echoFrom, SecurePort } from "./testing/secure-port.ts";
 
 type Chain = readonly [IssuedCertificate, ...IssuedCertificate[]];
 
-const directory = mkdtempSync(join(tmpdir(), "vivarium-tls-"));
+const directory = createTempDirectory();
 const responder = await OcspResponder.start();
-after(() => {
-  rmSync(directory, { recursive: true });
-  return responder.stop();
-});
+after(() => responder.stop());
 
 function fileWith(text: string): string {
   const path = join(directory, randomUUID());

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, writeFileSync } from "node:fs";
 import { connect as connectPlainly } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
 import { type Connection, handshakeExceptions } from "@vivarium/core/runtime";
+import { createTempDirectory } from "@vivarium/test-support";
 import { Dial } from "../quorum-transport/dial.ts";
 import { openHandshakes } from "./open-handshakes.ts";
 import {
@@ -206,7 +206,7 @@ test("a written buffer can be reused immediately, whether or not TLS was busy", 
 });
 
 test("changed files are reloaded: existing connections stay open, and new ones get the new certificate", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "vivarium-tls-"));
+  const directory = createTempDirectory();
   const keyStore = join(directory, "server.pem");
   copyFileSync(testdata("server.pem"), keyStore);
   const port = await SecurePort.open({
@@ -231,7 +231,6 @@ test("changed files are reloaded: existing connections stay open, and new ones g
   assert.equal(await echoFrom(late), "hello");
   assert.equal(await echoFrom(early), "hello");
   await port.close();
-  rmSync(directory, { recursive: true });
 });
 
 const peerSettings = {

@@ -1,11 +1,11 @@
 // As in Java, every certificate in a trust store is a trust anchor: a root CA, an intermediate CA or a leaf.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { type IssuedCertificate, issue } from "./testing/certificates.ts";
 import { clientSettings, SecurePort } from "./testing/secure-port.ts";
 
@@ -59,8 +59,7 @@ const cases: readonly Case[] = [
 
 for (const [title, anchor, chain, isAccepted] of cases) {
   test(`${title} is ${isAccepted ? "accepted" : "rejected"}`, async (t) => {
-    const directory = await mkdtemp(join(tmpdir(), "vivarium-tls-"));
-    t.after(() => rm(directory, { recursive: true }));
+    const directory = createTempDirectory();
     const trustStore = join(directory, "trust.pem");
     await writeFile(trustStore, anchor.certificate.toString());
     const port = await SecurePort.open({ ...clientSettings, "ssl.trustStore.location": trustStore });
@@ -89,8 +88,7 @@ test("a connection that ends during the handshake is closed without waiting for 
 });
 
 test("an intermediate CA stops being trusted when it expires while the server runs", async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-tls-"));
-  t.after(() => rm(directory, { recursive: true }));
+  const directory = createTempDirectory();
   const trustStore = join(directory, "trust.pem");
   await writeFile(trustStore, intermediate.certificate.toString());
   // An I/O thread would not see the replaced Date.now.

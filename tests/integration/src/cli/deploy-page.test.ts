@@ -3,15 +3,14 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { copyFile, mkdir, mkdtemp, readFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { copyFile, mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { ConnectionLossError, CreateMode, connect } from "@vivarium/client";
+import { createTempDirectory } from "@vivarium/test-support";
 import { serverPidFor } from "../../../../packages/cli/dist/commands/service/server-process.js";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const inRepository = (path: string): string => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
 const pages = await Promise.all(
@@ -53,8 +52,7 @@ function localize(script: string, id: number, directory: string): string {
 test("three servers are set up, upgraded and downgraded as documented, and no session or write is lost", {
   skip: process.platform !== "linux",
 }, async (t) => {
-  const cwd = await mkdtemp(join(tmpdir(), "vivarium-deploy-"));
-  removeAtExit(cwd);
+  const cwd = createTempDirectory();
   await copyFile(inRepository("deploy/vivarium.service"), join(cwd, "vivarium.service"));
   for (const id of IDS) await mkdir(join(cwd, `${id}/etc/systemd/system`), { recursive: true });
   const killServers = async (): Promise<void> => {

@@ -4,13 +4,11 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { mkdtemp, readFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
+import { createTempDirectory } from "@vivarium/test-support";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 
@@ -43,8 +41,7 @@ test("three servers with TLS are set up, backed up and recovered as documented",
   skip: process.platform !== "linux",
   timeout: 300_000,
 }, async (t) => {
-  const cwd = await mkdtemp(join(tmpdir(), "vivarium-runbook-"));
-  removeAtExit(cwd);
+  const cwd = createTempDirectory();
   const setup = await blocks("tls", "Set up three servers with TLS");
   const variables = setup.join("").match(/^(servers|tls)=.*/gm) ?? [];
   const run = async (...commands: string[]) => {

@@ -3,14 +3,13 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { cp, mkdtemp, readFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { createTempDirectory } from "@vivarium/test-support";
 import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 const data = new URL("../../../../packages/server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url);
@@ -22,8 +21,7 @@ async function blocksOf(page: string, language: string): Promise<string[]> {
 }
 
 async function folderWithData(): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), "vivarium-page-"));
-  removeAtExit(folder);
+  const folder = createTempDirectory();
   await cp(data, join(folder, "data"), { recursive: true });
   return folder;
 }

@@ -3,16 +3,13 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { createTempDirectory } from "@vivarium/test-support";
 import { freeEnsemblePort } from "@vivarium/test-support/processes";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const ensembleCommand = cliCommand("ensemble");
 
@@ -55,8 +52,7 @@ async function startEnsemble(
 test("servers can be added and removed while the ensemble runs, and a restart keeps the membership", {
   timeout: 300_000,
 }, async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-ensemble-"));
-  removeAtExit(directory);
+  const directory = createTempDirectory();
   const dataDirArgs = ["--data-dir", directory];
   const port = await freeEnsemblePort();
   const notRunning = await runCommand("add", ...dataDirArgs);
@@ -85,8 +81,7 @@ test("servers can be added and removed while the ensemble runs, and a restart ke
 test("the console has metrics, history and leadership transfer after a server is lost", {
   timeout: 120_000,
 }, async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-ensemble-"));
-  removeAtExit(directory);
+  const directory = createTempDirectory();
   const ensemble = await startEnsemble(t, "--data-dir", directory, "--port", `${await freeEnsemblePort()}`);
   const url = /console +(\S+)/.exec(ensemble.output())?.[1];
   const send = (method: string, path: string, body?: object, headers = {}) =>

@@ -3,18 +3,17 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, chownSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { createTempDirectory } from "@vivarium/test-support";
 import { freePorts } from "@vivarium/test-support/processes";
 import { examineConfig } from "../../../../packages/cli/dist/commands/doctor/examine-config.js";
 import { evaluateEnvironmentFiles } from "../../../../packages/cli/dist/commands/environment/environment-files.js";
 import { type Environment, systemPropertiesIn } from "../../../../packages/cli/dist/commands/environment/jvm-flags.js";
 import { loadServerConfig } from "../../../../packages/cli/dist/commands/environment/load-server-config.js";
 import { blockersFromCommand } from "../../../../packages/cli/dist/commands/migration/lost-properties.js";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 const zkServer = fileURLToPath(new URL("../../../../deploy/bin/zkServer.sh", import.meta.url));
@@ -24,8 +23,7 @@ const REQUIRE_SASL = "-Dzookeeper.sessionRequireClientSASLAuth=true";
 
 /** Writes a configuration directory, and returns the path of its zoo.cfg. */
 function configWith(files: Readonly<Record<string, string>>): string {
-  const directory = mkdtempSync(join(tmpdir(), "vivarium-environment-"));
-  removeAtExit(directory);
+  const directory = createTempDirectory();
   const all = { "zoo.cfg": `dataDir=${directory}\nclientPort=1\n`, ...files };
   for (const [name, text] of Object.entries(all)) writeFileSync(join(directory, name), text, { mode: 0o755 });
   return join(directory, "zoo.cfg");

@@ -2,9 +2,8 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { connect as connectPlainly, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -13,9 +12,8 @@ import { promisify } from "node:util";
 import { type ClientOptions, connect, fourLetterWord } from "@vivarium/client";
 import { canSharePort, collectLogs, NodeNetwork, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, type StartServerOptions, startServer } from "@vivarium/server";
-import { create, getData, RawClient } from "@vivarium/test-support";
+import { create, createTempDirectory, getData, RawClient } from "@vivarium/test-support";
 import { freePorts } from "@vivarium/test-support/processes";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 type Settings = Readonly<Record<string, string | number | boolean>>;
 
@@ -32,14 +30,8 @@ const [caFile, bobFile] = [testdata("ca.pem"), testdata("bob.pem")];
 const bob = { tls: { caFile, certFile: bobFile, keyFile: bobFile, serverName: "localhost" } };
 const options = { timeout: 120_000 };
 
-async function newDirectory(): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-io-threads-"));
-  removeAtExit(directory);
-  return directory;
-}
-
 async function configOf(settings: Settings, file?: string) {
-  const defaults = { ioThreads: 1, dataDir: await newDirectory(), preAllocSize: 0, "4lw.commands.whitelist": "*" };
+  const defaults = { ioThreads: 1, dataDir: createTempDirectory(), preAllocSize: 0, "4lw.commands.whitelist": "*" };
   const all = { ...defaults, ...(file === undefined && { clientPort: 0 }), ...settings };
   const overrides = Object.entries(all).map(([name, value]) => ({ name, value: String(value) }));
   return (await loadConfig({ file, overrides })).config;
@@ -167,7 +159,7 @@ test("a stopping server answers every committed write, and releases its port", o
 test("reconfig moves the client port of a member, and keeps its connections", options, async (t) => {
   const [quorumPort, electionPort, before = 0, after = 0] = await freePorts(4);
   const line = (port: number) => `server.1=127.0.0.1:${quorumPort}:${electionPort}:participant;127.0.0.1:${port}`;
-  const dataDir = await newDirectory();
+  const dataDir = createTempDirectory();
   await writeFile(join(dataDir, "myid"), "1");
   await writeFile(join(dataDir, "zoo.cfg"), `${line(before)}\n`);
   const ensemble = { standaloneEnabled: false, reconfigEnabled: true, skipACL: "yes", initLimit: 10, syncLimit: 10 };
@@ -207,7 +199,7 @@ if (require("node:worker_threads").isMainThread) process.on("SIGUSR2", () => cha
 else channel.onmessage = () => { throw new Error("injected crash"); };`;
 
 test("a crashed I/O thread stops the server with exit code 1, and acknowledged writes survive", options, async (t) => {
-  const dataDir = await newDirectory();
+  const dataDir = createTempDirectory();
   await writeFile(join(dataDir, "crash.cjs"), CRASH_ON_SIGNAL);
   const command = ["--require", join(dataDir, "crash.cjs"), fromRoot("packages/cli/bin/vivarium.js"), "server"];
   const child = spawn(process.execPath, [...command, "--port", "0", "--data-dir", dataDir, "--set", "ioThreads=1"]);

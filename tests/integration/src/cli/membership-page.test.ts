@@ -3,9 +3,8 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { createConnection } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
@@ -15,7 +14,7 @@ import { connect } from "@vivarium/client";
 import { silentLogger } from "@vivarium/core/runtime";
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
+import { createTempDirectory } from "@vivarium/test-support";
 
 const page = await readFile(new URL("../../../../docs/operations/membership.md", import.meta.url), "utf8");
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
@@ -58,8 +57,7 @@ async function modeOf(host: string): Promise<string | undefined> {
 
 /** The test runs only on Linux, which routes all of 127.0.0.0/8 to the loopback interface. */
 test("the commands in docs/operations/membership.md work", { skip: process.platform !== "linux" }, async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-members-"));
-  removeAtExit(directory);
+  const directory = createTempDirectory();
   const [first = ""] = blocks("ini", "Enable reconfiguration");
   const common = first.replace(/^server.*\n/gm, "");
   const running = new Map<number, RunningServer>();

@@ -2,12 +2,11 @@
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { COMMAND, fourLetterWord, freePorts } from "@vivarium/test-support/processes";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const posix = { skip: process.platform === "win32" };
 
@@ -17,8 +16,7 @@ const WITHOUT_USER = `
   os.homedir = os.userInfo = () => { throw new Error("uv_os_get_passwd returned ENOENT"); };
   require("node:module").syncBuiltinESMExports();`;
 
-const directory = mkdtempSync(join(tmpdir(), "vivarium-missing-"));
-removeAtExit(directory);
+const directory = createTempDirectory();
 writeFileSync(join(directory, "preload.cjs"), WITHOUT_USER);
 
 function vivarium(...args: string[]) {

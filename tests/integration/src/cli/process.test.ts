@@ -2,14 +2,13 @@
 
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtemp, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { connect, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { createTempDirectory } from "@vivarium/test-support";
 import { freeEnsemblePort } from "@vivarium/test-support/processes";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 
@@ -39,12 +38,6 @@ class CommandProcess {
   }
 }
 
-async function temporaryDirectory(): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-process-"));
-  removeAtExit(directory);
-  return directory;
-}
-
 async function startedServer(
   t: TestContext,
   args: readonly string[],
@@ -66,7 +59,7 @@ function fourLetterWord(port: number, word: string): Promise<string> {
 }
 
 test("a server listens at the address in its banner, and exits with code 0 on SIGTERM", async (t) => {
-  const data = join(await temporaryDirectory(), "new", "data");
+  const data = join(createTempDirectory(), "new", "data");
   const { server, port } = await startedServer(t, ["--data-dir", data]);
   assert.match(await fourLetterWord(port, "srvr"), /Mode: standalone\n/);
   assert.ok(server.out.includes(data));
@@ -78,7 +71,7 @@ test("a server listens at the address in its banner, and exits with code 0 on SI
 test("through the gateway an anonymous caller reads node history, and only an administrator closes a session", async (t) => {
   const settings = ["admin.enableServer=true", "admin.serverPort=0", "gateway.port=0", "4lw.commands.whitelist=*"];
   settings.push("DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
-  const args = ["--data-dir", await temporaryDirectory(), ...settings.flatMap((setting) => ["--set", setting])];
+  const args = ["--data-dir", createTempDirectory(), ...settings.flatMap((setting) => ["--set", setting])];
   const { server } = await startedServer(t, args);
   const [, gateway] = await server.printed(/console +(\S+)\/\n/);
   const sendRequest = (method: string, address: string, init: RequestInit = {}) =>
@@ -104,7 +97,7 @@ test("through the gateway an anonymous caller reads node history, and only an ad
 });
 
 test("a second server exits with code 3 on the same data directory, and with code 1 on the same port", async (t) => {
-  const directory = await temporaryDirectory();
+  const directory = createTempDirectory();
   const data = join(directory, "data");
   const { port } = await startedServer(t, ["--data-dir", data]);
   const cases: readonly [args: string[], code: number, text: RegExp][] = [
@@ -125,7 +118,7 @@ test("a second server exits with code 3 on the same data directory, and with cod
 });
 
 test("a data directory that is a file exits with code 3 and names the path", async () => {
-  const file = join(await temporaryDirectory(), "data");
+  const file = join(createTempDirectory(), "data");
   await writeFile(file, "");
   const server = new CommandProcess(["server", "--port", "0", "--data-dir", file]);
   assert.equal(await server.ended, 3, server.err);
@@ -134,7 +127,7 @@ test("a data directory that is a file exits with code 3 and names the path", asy
 });
 
 test("a configuration file is read, and JSON logging writes only JSON to both streams", async (t) => {
-  const directory = await temporaryDirectory();
+  const directory = createTempDirectory();
   const file = join(directory, "zoo.cfg");
   await writeFile(file, `dataDir=${directory}/data\nclientPort=0\nclientPortAddress=127.0.0.1\ntikTime=2000\n`);
   const server = new CommandProcess(["server", file, "--log-format", "json"]);
@@ -152,7 +145,7 @@ test("a configuration file is read, and JSON logging writes only JSON to both st
 
 test("an ensemble prints its ports, PIDs and readiness, and its servers do not outlive it", async (t) => {
   const port = await freeEnsemblePort();
-  const args = ["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory()];
+  const args = ["ensemble", "--port", String(port), "--data-dir", createTempDirectory()];
   const ensemble = new CommandProcess(args);
   t.after(() => ensemble.child.kill("SIGKILL"));
   await ensemble.printed(/^ready: 1 \w+, 2 \w+, 3 \w+$/m);
@@ -180,7 +173,7 @@ test("if a server cannot start, the ensemble exits with that server's message an
   const port = await freeEnsemblePort();
   const other = createServer().listen(port + 1, "127.0.0.1");
   t.after(() => other.close());
-  const ensemble = new CommandProcess(["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory()]);
+  const ensemble = new CommandProcess(["ensemble", "--port", String(port), "--data-dir", createTempDirectory()]);
   assert.equal(await ensemble.ended, 1, ensemble.err);
   assert.match(ensemble.err, /^2 {2}vivarium server: port \d+ of 127\.0\.0\.1 is in use/m);
 });

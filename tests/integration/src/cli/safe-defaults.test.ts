@@ -3,8 +3,7 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtemp, readdir, readFile, stat, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
@@ -14,19 +13,13 @@ import { CreateMode, connect, fourLetterWord, OPEN_ACL_UNSAFE } from "@vivarium/
 import { createLogger, jsonFormat, silentLogger, textFormat } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/startup";
+import { createTempDirectory } from "@vivarium/test-support";
 import { run } from "../../../../packages/cli/dist/run.js";
 import { runShell } from "../../../../packages/cli/dist/shell/index.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const HOSTILE = "x\x1b[2J\x9b\u202e\nFORGED";
 const UNSAFE = /(?![\n\t])[\p{Cc}\u202e]|^FORGED/mu;
-
-async function directoryFor(): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-defaults-"));
-  removeAtExit(directory);
-  return directory;
-}
 
 async function serve(dataDir: string, settings: Record<string, string> = {}) {
   const all = { dataDir, clientPort: "0", clientPortAddress: "127.0.0.1", preAllocSize: "0", ...settings };
@@ -44,7 +37,7 @@ async function vivarium(...args: string[]): Promise<string> {
 test("other users cannot read data, audit log, backups or restored data", {
   skip: process.platform === "win32",
 }, async (t) => {
-  const directory = await directoryFor();
+  const directory = createTempDirectory();
   const umask = process.umask(0);
   t.after(() => process.umask(umask));
   const [data, backups, restored] = ["data", "backups", "restored"].map((name) => join(directory, name)) as [
@@ -79,7 +72,7 @@ test("other users cannot read data, audit log, backups or restored data", {
 test("other users cannot read the zoo.cfg and myid that the image's entrypoint writes", {
   skip: process.platform === "win32",
 }, async () => {
-  const directory = await directoryFor();
+  const directory = createTempDirectory();
   const entrypoint = fileURLToPath(new URL("../../../../deploy/docker-entrypoint.sh", import.meta.url));
   const env = { ...process.env, ZOO_CONF_DIR: directory, ZOO_DATA_DIR: directory, ZOO_DATA_LOG_DIR: directory };
   await promisify(execFile)("sh", ["-c", 'umask 0 && sh "$0" true', entrypoint], { env });
@@ -91,7 +84,7 @@ for (const [generates, isPredictable] of [
   ["false", true],
 ] as const) {
   test(`doctor and migrate --back with session.generateSecret=${generates}`, async (t) => {
-    const directory = await directoryFor();
+    const directory = createTempDirectory();
     const { server, address } = await serve(directory, { "session.generateSecret": generates });
     t.after(() => server.stop());
     const file = join(directory, "zoo.cfg");
@@ -112,7 +105,7 @@ for (const [generates, isPredictable] of [
 }
 
 test("control characters from a client are escaped in four-letter words, the audit log and the log tools", async () => {
-  const directory = await directoryFor();
+  const directory = createTempDirectory();
   const audit = join(directory, "audit.log");
   const { server, address } = await serve(directory, { "audit.enable": "true", "audit.file": audit });
   const path = "/a\u202e";
@@ -143,7 +136,7 @@ test("control characters from a client are escaped in four-letter words, the aud
 });
 
 test("escaping does not change the paths and data in a YAML export", async (t) => {
-  const directory = await directoryFor();
+  const directory = createTempDirectory();
   const { server, address } = await serve(directory);
   const zk = await connect(address);
   t.after(async () => {

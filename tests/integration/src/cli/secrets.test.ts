@@ -4,16 +4,15 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, readFile, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type ClientOptions, CREATOR_ALL_ACL, connect, fourLetterWord } from "@vivarium/client";
 import { digestId } from "@vivarium/client/internal";
 import { fourLetterWords } from "@vivarium/server/internal/config";
+import { createTempDirectory } from "@vivarium/test-support";
 import { freePort } from "@vivarium/test-support/processes";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 const stores = fileURLToPath(new URL("../../../../packages/server/src/tls/testdata/", import.meta.url));
@@ -47,8 +46,7 @@ const plugIn = `export const createAuthProvider = () => ({ scheme: "mine", isAut
   authenticate() { throw new Error("it cannot be read"); }, isValid: () => true, matches: () => false, userName: (id) => id });`;
 
 async function setUp(t: TestContext) {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-secrets-"));
-  removeAtExit(directory);
+  const directory = createTempDirectory();
   const write = async (name: string, text: string) => {
     await writeFile(join(directory, name), text);
     return join(directory, name);

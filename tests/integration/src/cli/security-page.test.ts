@@ -3,8 +3,7 @@
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync, sign } from "node:crypto";
-import { copyFile, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { copyFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -20,10 +19,10 @@ import { sessionPassword } from "@vivarium/core/protocol";
 import { silentLogger } from "@vivarium/core/runtime";
 import { ConfigError } from "@vivarium/server/internal/config";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
+import { createTempDirectory } from "@vivarium/test-support";
 import { freePorts } from "@vivarium/test-support/processes";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const aclCommand = cliCommand("acl");
 
@@ -40,8 +39,7 @@ function blocks(heading: string): string[] {
 
 /** Creates a directory that stands in for /etc/zookeeper, with helpers to write files and start servers in it. */
 async function setUp(t: TestContext) {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-security-"));
-  removeAtExit(directory);
+  const directory = createTempDirectory();
   const write = (name: string, text: string) =>
     writeFile(join(directory, name), text.replaceAll("/etc/zookeeper", directory));
   const serve = async (settings: string, id = "") => {

@@ -3,16 +3,13 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { createTempDirectory } from "@vivarium/test-support";
 import { ProcessEnsemble } from "@vivarium/test-support/processes";
 import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
 import { noPseudoTerminal, PseudoTerminal } from "../../../../packages/cli/dist/testing/pseudo-terminal.js";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const resolvePath = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const bin = resolvePath("../../../../packages/cli/bin/vivarium.js");
@@ -24,16 +21,10 @@ async function script(args: readonly string[], lines: readonly string[]): Promis
   return (await running).stdout;
 }
 
-async function folderOf(): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), "vivarium-shell-"));
-  removeAtExit(folder);
-  return folder;
-}
-
 test("the shell on a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => {
   const server = await startLiveServer({});
   t.after(() => server.stop());
-  const environment = { XDG_STATE_HOME: await folderOf() };
+  const environment = { XDG_STATE_HOME: createTempDirectory() };
   const openTerminal = (): PseudoTerminal => {
     const pseudoTerminal = new PseudoTerminal(
       [process.execPath, bin, "shell", `127.0.0.1:${server.address.port}`],

@@ -2,16 +2,15 @@
 // disaster-recovery-page.test.ts runs the page's three-server setup.
 
 import assert from "node:assert/strict";
-import { copyFile, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { copyFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "@vivarium/client";
 import { collectLogs } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
+import { createTempDirectory } from "@vivarium/test-support";
 import { freePorts } from "@vivarium/test-support/processes";
-import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const page = await readFile(new URL("../../../../docs/operations/tls.md", import.meta.url), "utf8");
 const testdata = (name: string) =>
@@ -19,8 +18,7 @@ const testdata = (name: string) =>
 
 /** Returns the first code block of a section, and copies the files that it refers to into a temporary directory. */
 async function settingsOf(heading: string): Promise<{ directory: string; settings: string }> {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-tls-page-"));
-  removeAtExit(directory);
+  const directory = createTempDirectory();
   for (const name of ["server.p12", "ca.pem"]) await copyFile(testdata(name), join(directory, name));
   await writeFile(join(directory, "password"), "changeit\n");
   const section = page.split(/^## /m).find((candidate) => candidate.startsWith(heading)) ?? "";

@@ -1,7 +1,8 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join, sep } from "node:path";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { withForwardSlashes } from "../platform.ts";
+import { createTempDirectory } from "../temp-directory.ts";
 import { fourLetterWord } from "./four-letter-word.ts";
 import { freePorts } from "./free-ports.ts";
 import { type ServerOptions, ServerProcess } from "./server-process.ts";
@@ -77,18 +78,14 @@ export class ProcessEnsemble {
     return new ProcessEnsemble(directory, members, settings);
   }
 
-  /** Like `create`, with a short tick. When the test ends, the servers are killed and their files deleted. */
+  /** Like `create`, with a short tick. When the test ends, the servers are killed. */
   static async forTest(
     t: TestContext,
     ids: readonly number[],
     settings: readonly string[] = [],
   ): Promise<ProcessEnsemble> {
-    const directory = mkdtempSync(join(tmpdir(), "vivarium-members-"));
-    const ensemble = await ProcessEnsemble.create(directory, ids, [...TEST_SETTINGS, ...settings]);
-    t.after(async () => {
-      await ensemble.killAll();
-      rmSync(directory, { recursive: true, force: true });
-    });
+    const ensemble = await ProcessEnsemble.create(createTempDirectory(), ids, [...TEST_SETTINGS, ...settings]);
+    t.after(() => ensemble.killAll());
     return ensemble;
   }
 
@@ -142,7 +139,7 @@ export class ProcessEnsemble {
     writeFileSync(join(dataDir, "myid"), `${id}\n`);
     writeFileSync(
       configFile,
-      `${[...this.#settings, `dataDir=${dataDir.replaceAll(sep, "/")}`, ...lines].join("\n")}\n`,
+      `${[...this.#settings, `dataDir=${withForwardSlashes(dataDir)}`, ...lines].join("\n")}\n`,
     );
   }
 

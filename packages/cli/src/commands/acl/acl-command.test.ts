@@ -2,24 +2,22 @@
 // decisions.
 
 import assert from "node:assert/strict";
-import { mkdtemp, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect, digestACL, NoAuthError, worldACL } from "@vivarium/client";
 import { digestId } from "@vivarium/client/internal";
+import { createTempDirectory } from "@vivarium/test-support";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { startLiveServer } from "../../testing/live-server.ts";
-import { removeAtExit } from "../../testing/remove-at-exit.ts";
 
 const aclCommand = cliCommand("acl");
 
 const SUPER = { "DigestAuthenticationProvider.superDigest": digestId("super", "admin") };
 
 async function setUp(t: TestContext) {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-acl-"));
-  removeAtExit(directory);
+  const directory = createTempDirectory();
   const server = await startLiveServer(SUPER);
   t.after(() => server.stop());
   const hosts = `127.0.0.1:${server.address.port}`;

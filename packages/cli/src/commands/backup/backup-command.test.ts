@@ -1,13 +1,13 @@
 // Tests `vivarium backup` and `vivarium restore` on files written by Apache ZooKeeper.
 
 import assert from "node:assert/strict";
-import { cp, mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, mkdir, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { PassThrough, Writable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { createTempDirectory } from "@vivarium/test-support";
 import { extract } from "tar-stream";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
@@ -18,8 +18,7 @@ const restoreCommand = cliCommand("restore");
 const apacheDataDir = fileURLToPath(
   new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url),
 );
-const scratch = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
-after(() => rm(scratch, { recursive: true }));
+const scratch = createTempDirectory();
 const scratchPath = (name: string) => join(scratch, name);
 
 async function run(command: "backup" | "restore", ...args: string[]) {

@@ -1,8 +1,7 @@
 // Backup, archive, restore and undo against a server that runs in this process, on a real disk.
 
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { type TestContext, test } from "node:test";
@@ -11,6 +10,7 @@ import { makeZxid } from "@vivarium/core/protocol";
 import { NodeClock, silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/startup";
+import { createTempDirectory } from "@vivarium/test-support";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { restoreSingleMember } from "./restore-command.ts";
@@ -29,7 +29,7 @@ async function run(command: typeof backupCommand, ...args: string[]) {
 
 /** A server with ten sequential nodes under /log. */
 async function start(t: TestContext) {
-  const directory = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
+  const directory = createTempDirectory();
   const dataDir = join(directory, "data");
   const settings = { dataDir, clientPort: "0", clientPortAddress: "127.0.0.1", preAllocSize: "0" };
   const { config } = parseConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
@@ -40,10 +40,7 @@ async function start(t: TestContext) {
     await zk.close();
     await server.stop();
   };
-  t.after(async () => {
-    await stop();
-    await rm(directory, { recursive: true });
-  });
+  t.after(() => stop());
   const append = async () => (await zk.create("/log/e-", "x", { mode: CreateMode.PERSISTENT_SEQUENTIAL })).path;
   await zk.create("/other");
   await zk.create("/log");

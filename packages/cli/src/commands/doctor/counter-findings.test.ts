@@ -1,17 +1,14 @@
 // Tests the warnings about counters that approach overflow, and about real nodes at virtual paths, on a real server.
 
 import assert from "node:assert/strict";
-import { mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect, fourLetterWord, worldACL } from "@vivarium/client";
 import { silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/startup";
+import { createTempDirectory } from "@vivarium/test-support";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { removeAtExit } from "../../testing/remove-at-exit.ts";
 import { counterFindings } from "./counter-findings.ts";
 import type { Diagnosis } from "./finding.ts";
 
@@ -24,12 +21,6 @@ async function examine(...args: string[]): Promise<string[]> {
     .filter(({ kind }) => kind === "counter-overflow" || kind === "virtual-path")
     .map(({ severity, kind, where }) => `${severity} ${kind} ${where}`)
     .sort();
-}
-
-async function newDataDir(): Promise<string> {
-  const dataDir = await mkdtemp(join(tmpdir(), "vivarium-counters-"));
-  removeAtExit(dataDir);
-  return dataDir;
 }
 
 async function start(t: TestContext, dataDir: string, words = "*") {
@@ -54,7 +45,7 @@ async function start(t: TestContext, dataDir: string, words = "*") {
 }
 
 test("a high sequence counter is reported by path, also after a restart, until the node is deleted", async (t) => {
-  const dataDir = await newDataDir();
+  const dataDir = createTempDirectory();
   const first = await start(t, dataDir);
   await first.raise("/fine", 1_000_000_000);
   await first.raise("/queue", 1_500_000_000);
@@ -76,7 +67,7 @@ test("a high sequence counter is reported by path, also after a restart, until t
 });
 
 test("without dump, the scan names a readable node, and the metric reveals one that it missed", async (t) => {
-  const { host, zk, raise } = await start(t, await newDataDir(), "mntr");
+  const { host, zk, raise } = await start(t, createTempDirectory(), "mntr");
   await raise("/queue", 2_000_000_000);
   await zk.create("/queue/a");
   assert.deepEqual(await examine(host), ["error counter-overflow /queue"]);
@@ -85,7 +76,7 @@ test("without dump, the scan names a readable node, and the metric reveals one t
 });
 
 test("real nodes at virtual paths are reported, even unreadable ones", async (t) => {
-  const dataDir = await newDataDir();
+  const dataDir = createTempDirectory();
   const { host, zk, stop } = await start(t, dataDir);
   await zk.create("/keeper");
   assert.deepEqual(await examine(host), []);

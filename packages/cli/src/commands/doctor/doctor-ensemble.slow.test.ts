@@ -3,8 +3,7 @@
 
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
-import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,10 +12,10 @@ import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol"
 import { NodeClock, NodeNetwork, silentLogger } from "@vivarium/core/runtime";
 import { Mutex } from "@vivarium/recipes";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
+import { createTempDirectory } from "@vivarium/test-support";
 import { LoadSession } from "../../load-generator/index.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { removeAtExit } from "../../testing/remove-at-exit.ts";
 import { SlowDisk } from "../../testing/slow-disk.ts";
 import type { Diagnosis } from "./finding.ts";
 
@@ -50,8 +49,7 @@ class FastClock extends NodeClock {
 }
 
 async function createServerStarter(t: TestContext) {
-  const folder = await mkdtemp(join(tmpdir(), "vivarium-doctor-"));
-  removeAtExit(folder);
+  const folder = createTempDirectory();
   return async (
     id: number,
     extraSettings = "syncLimit=10\nforceSync=no\n",

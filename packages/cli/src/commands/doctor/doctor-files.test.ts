@@ -1,18 +1,17 @@
 // Tests `vivarium doctor` on configuration files and data directories, both healthy and with injected problems.
 
 import assert from "node:assert/strict";
-import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { buffer, number, ustring } from "@vivarium/core/jute";
 import { OPEN_ACL_UNSAFE, type SnapshotSource, StatPersisted } from "@vivarium/core/protocol";
 import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { Compression, writeSnapshot } from "@vivarium/server/internal/storage";
+import { createTempDirectory } from "@vivarium/test-support";
 import { run } from "../../run.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { removeAtExit } from "../../testing/remove-at-exit.ts";
 import { diskFindings } from "./disk-space.ts";
 import type { Diagnosis } from "./finding.ts";
 import type { ServerInfo } from "./query-servers.ts";
@@ -32,8 +31,7 @@ async function examine(...args: string[]): Promise<{ code: number; kinds: string
 
 /** Creates a folder whose `data` directory is a copy of files written by Apache ZooKeeper. */
 async function folderWithData(): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), "vivarium-doctor-"));
-  removeAtExit(folder);
+  const folder = createTempDirectory();
   await cp(sample, join(folder, "data"), { recursive: true });
   return folder;
 }

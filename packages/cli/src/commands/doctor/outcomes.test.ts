@@ -2,19 +2,18 @@
 // the same data directories.
 
 import assert from "node:assert/strict";
-import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, truncate, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, mkdir, readdir, readFile, rm, symlink, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, digestACL } from "@vivarium/client";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
 import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storage";
+import { createTempDirectory } from "@vivarium/test-support";
 import { ExitCode } from "../../exit-code.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { startLiveServer } from "../../testing/live-server.ts";
-import { removeAtExit } from "../../testing/remove-at-exit.ts";
 import { tamperWithLogDigest, tamperWithSnapshotData } from "../../testing/tampered-files.ts";
 import type { Diagnosis } from "./finding.ts";
 
@@ -23,12 +22,6 @@ const snapshotCommand = cliCommand("snapshot");
 const doctorCommand = cliCommand("doctor");
 
 const [HEALTHY, DAMAGED, UNCHECKED] = [ExitCode.ok, ExitCode.unexpected, ExitCode.couldNotCheck];
-
-async function folderOf(): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), "vivarium-outcomes-"));
-  removeAtExit(folder);
-  return folder;
-}
 
 /** The kinds of findings, and "unchecked" if the data could not be checked. */
 async function doctor(...args: string[]): Promise<string[]> {
@@ -162,7 +155,7 @@ const cases: readonly Case[] = [
 
 for (const { about, sample = "rolled", inject, ...expected } of cases) {
   test(`doctor and the verify commands report the expected outcome for ${about}`, async () => {
-    const data = await folderOf();
+    const data = createTempDirectory();
     await cp(new URL(`../../../../server/src/storage/testdata/apache-3.9.5/${sample}`, import.meta.url), data, {
       recursive: true,
     });
@@ -174,7 +167,7 @@ for (const { about, sample = "rolled", inject, ...expected } of cases) {
 }
 
 test("a separate log directory is not mistaken for lost logs, but its loss is detected", async () => {
-  const folder = await folderOf();
+  const folder = createTempDirectory();
   const [file, data, logs] = ["zoo.cfg", "data", "logs"].map((name) => join(folder, name)) as [string, string, string];
   const settings = `dataDir=${data}\ndataLogDir=${logs}\nclientPortAddress=127.0.0.1\nautopurge.purgeInterval=1\npreAllocSize=0\n`;
   await writeFile(file, `${settings}clientPort=0`);
@@ -219,7 +212,7 @@ for (const { about, denied, chroot = "", auth, expected } of [
     for (const path of ["/a", "/b"]) await zk.create(path);
     if (denied !== undefined) await zk.setACL(denied, [digestACL("owner", "password", "cdrwa")]);
     await zk.close();
-    const authFile = join(await folderOf(), "auth");
+    const authFile = join(createTempDirectory(), "auth");
     if (auth !== undefined) await writeFile(authFile, auth);
     const options = auth === undefined ? [] : ["--auth-file", authFile];
     // A busy test machine can cause findings such as slow-fsync.
@@ -233,7 +226,7 @@ for (const [file, remedy] of [
   ["log.21", /restore a backup into a new directory/],
 ] as const) {
   test(`a restore is advised only if a server needs the damaged log: ${file}`, async () => {
-    const data = await folderOf();
+    const data = createTempDirectory();
     await cp(new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url), data, {
       recursive: true,
     });

@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { evaluateEnvironmentFiles } from "./environment-files.ts";
 
-test("on Windows, an environment file is refused with advice that does not name chmod", (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "vivarium-env-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+test("on Windows, an environment file is refused with advice that does not name chmod", () => {
+  const directory = createTempDirectory();
   const evaluate = () => evaluateEnvironmentFiles(join(directory, "zoo.cfg"), {}, "win32");
   assert.deepEqual(evaluate().files, []);
   writeFileSync(join(directory, "java.env"), "JVMFLAGS=-Xmx1g\n");

@@ -3,15 +3,15 @@
  * durable zxid.
  */
 import assert from "node:assert/strict";
-import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { Reader, Writer } from "@vivarium/core/jute";
 import { digestFromBigInt, makeZxid, OpCode, readTxn, writeTxn, type Zxid } from "@vivarium/core/protocol";
 import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/core/runtime";
 import { Storage } from "@vivarium/server/internal/storage";
 import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
+import { createTempDirectory } from "@vivarium/test-support";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 
@@ -63,9 +63,8 @@ function createEntry(zxid: Zxid, digest: bigint | null): Uint8Array {
  * Creates the data directory of a member that logged 0x1 to 0x5, received 0x6 to 0xa as a snapshot, and then logged 20
  * transactions of epoch 1.
  */
-async function createMemberData(t: TestContext, logDir?: string): Promise<string> {
-  const dataDir = await mkdtemp(join(tmpdir(), "vivarium-log-"));
-  t.after(() => rm(dataDir, { recursive: true }));
+async function createMemberData(logDir?: string): Promise<string> {
+  const dataDir = createTempDirectory();
   await withStorage({ dataDir, dataLogDir: join(dataDir, logDir ?? "") }, async (storage, tree) => {
     const write = (first: Zxid, count: number, isLogged: boolean): void => {
       for (let zxid = first; zxid < first + count; zxid++) {
@@ -153,21 +152,21 @@ for (const [name, change, args, expected] of [
   ["a gap is not replayed", zero("snapshot.a", 20, 60), "undo / --to 0x100000001", /^1 .*are missing/s],
   ["a point in a gap is refused", remove(), "undo / --to 0x7", /^1 .*only a snapshot at 0xa or later/s],
 ] as [string, Change, string, RegExp][]) {
-  test(`log ${args} gives the expected exit code and report: ${name}`, async (t) => {
-    const directory = await createMemberData(t);
+  test(`log ${args} gives the expected exit code and report: ${name}`, async () => {
+    const directory = await createMemberData();
     await change(directory);
     assert.match(await log(...args.split(" "), directory), expected);
   });
 }
 
-test("log verify needs the snapshots to check a gap in a separate dataLogDir", async (t) => {
-  const dataDir = await createMemberData(t, "logs");
+test("log verify needs the snapshots to check a gap in a separate dataLogDir", async () => {
+  const dataDir = await createMemberData("logs");
   assert.match(await log("verify", join(dataDir, "logs")), /^5 .*could not check: .*--data-dir/s);
   assert.match(await log("verify", join(dataDir, "logs"), "--data-dir", dataDir), /^0 /);
 });
 
-test("the loss of an entire dataLogDir is detected by the copy of the watermark in dataDir", async (t) => {
-  const dataDir = await createMemberData(t, "logs");
+test("the loss of an entire dataLogDir is detected by the copy of the watermark in dataDir", async () => {
+  const dataDir = await createMemberData("logs");
   const dataLogDir = join(dataDir, "logs");
   await rm(dataLogDir, { recursive: true });
   await assert.rejects(
@@ -180,8 +179,8 @@ for (const [name, change, file, last] of [
   ["a zeroed sector", zeroedSector, LAST_LOG, makeZxid(1, 5)],
   ["a missing last file", remove(LAST_LOG), "log.1", 0xa],
 ] as [string, Change, string, Zxid][]) {
-  test(`after log repair of ${name}, the server starts with what remains`, async (t) => {
-    const dataDir = await createMemberData(t);
+  test(`after log repair of ${name}, the server starts with what remains`, async () => {
+    const dataDir = await createMemberData();
     await change(dataDir);
     const recover = () => withStorage({ dataDir }, async (_, tree) => tree.lastProcessedZxid);
     await assert.rejects(recover(), /were durable/);
@@ -190,8 +189,8 @@ for (const [name, change, file, last] of [
   });
 }
 
-test("an older dataLogDir is detected by the copy of the watermark in dataDir", async (t) => {
-  const dataDir = await createMemberData(t, "logs");
+test("an older dataLogDir is detected by the copy of the watermark in dataDir", async () => {
+  const dataDir = await createMemberData("logs");
   const [dataLogDir, older] = [join(dataDir, "logs"), join(dataDir, "older")];
   await cp(dataLogDir, older, { recursive: true });
   const next = makeZxid(1, 21);
@@ -202,8 +201,8 @@ test("an older dataLogDir is detected by the copy of the watermark in dataDir", 
   );
 });
 
-test("log repair in a separate dataLogDir overrides the copy of the watermark in dataDir", async (t) => {
-  const dataDir = await createMemberData(t, "logs");
+test("log repair in a separate dataLogDir overrides the copy of the watermark in dataDir", async () => {
+  const dataDir = await createMemberData("logs");
   const dataLogDir = join(dataDir, "logs");
   await zeroedSector(dataLogDir);
   assert.match(await log("repair", join(dataLogDir, "version-2", LAST_LOG), "--yes"), /^0 /);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { chown, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { chown, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { connect } from "@vivarium/client";
 import { silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/startup";
+import { createTempDirectory } from "@vivarium/test-support";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { tamperWithLogDigest } from "../../testing/tampered-files.ts";
@@ -19,9 +19,8 @@ async function purge(...args: string[]) {
 }
 
 /** A running server with the snapshots 0 and 2 to 6, and one more transaction in its log. */
-async function startWithSnapshots(t: TestContext) {
-  const dataDir = await mkdtemp(join(tmpdir(), "vivarium-purge-"));
-  t.after(() => rm(dataDir, { recursive: true }));
+async function startWithSnapshots() {
+  const dataDir = createTempDirectory();
   const settings = { dataDir, clientPort: "0", clientPortAddress: "127.0.0.1", preAllocSize: "0", forceSync: "no" };
   const { config } = parseConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
   const server = await startServer({ config, logger: silentLogger });
@@ -45,8 +44,8 @@ async function startWithSnapshots(t: TestContext) {
   };
 }
 
-test("purge refuses a running server, and then keeps the newest intact snapshots", async (t) => {
-  const { server, dataDir, path, snapshots, flipBit } = await startWithSnapshots(t);
+test("purge refuses a running server, and then keeps the newest intact snapshots", async () => {
+  const { server, dataDir, path, snapshots, flipBit } = await startWithSnapshots();
   const running = await purge(dataDir);
   await server.stop();
   assert.match(`${running.code} ${running.err}`, /^3 .*is in use/);
@@ -58,8 +57,8 @@ test("purge refuses a running server, and then keeps the newest intact snapshots
   assert.deepEqual(await snapshots(), ["snapshot.3", "snapshot.4", "snapshot.5", "snapshot.6"]);
 });
 
-test("purge --online purges a running server, unless it is under repair", async (t) => {
-  const { server, dataDir, path, snapshots, flipBit } = await startWithSnapshots(t);
+test("purge --online purges a running server, unless it is under repair", async () => {
+  const { server, dataDir, path, snapshots, flipBit } = await startWithSnapshots();
   await flipBit("snapshot.5", 100);
   await writeFile(path("repair"), "");
   const underRepair = await purge(dataDir, "--online");
@@ -71,8 +70,8 @@ test("purge --online purges a running server, unless it is under repair", async 
   assert.deepEqual(await snapshots(), ["snapshot.3", "snapshot.4", "snapshot.5", "snapshot.6"]);
 });
 
-test("purge deletes nothing from a directory whose data cannot be loaded", async (t) => {
-  const { server, dataDir, snapshots, flipBit } = await startWithSnapshots(t);
+test("purge deletes nothing from a directory whose data cannot be loaded", async () => {
+  const { server, dataDir, snapshots, flipBit } = await startWithSnapshots();
   await server.stop();
   await flipBit("log.7", 30);
   for (const options of [[], ["--online"]]) {
@@ -91,8 +90,8 @@ const mismatches: readonly [about: string, inject: (path: (name: string) => stri
 ];
 
 for (const [description, inject] of mismatches) {
-  test(`with ${description}, purge preserves the files once, where the file tools can read them`, async (t) => {
-    const { server, dataDir, path, snapshots } = await startWithSnapshots(t);
+  test(`with ${description}, purge preserves the files once, where the file tools can read them`, async () => {
+    const { server, dataDir, path, snapshots } = await startWithSnapshots();
     await server.stop();
     await inject(path);
     const before = await namesBelow(dataDir);
@@ -115,8 +114,8 @@ for (const [description, inject] of mismatches) {
   });
 
   const asRoot = { skip: process.getuid?.() !== 0 };
-  test(`with ${description}, a purge by root leaves every file to the server's user`, asRoot, async (t) => {
-    const { server, dataDir, path, snapshots } = await startWithSnapshots(t);
+  test(`with ${description}, a purge by root leaves every file to the server's user`, asRoot, async () => {
+    const { server, dataDir, path, snapshots } = await startWithSnapshots();
     await server.stop();
     await inject(path);
     for (const name of ["", ...(await namesBelow(dataDir))]) await chown(join(dataDir, name), 1234, 2345);

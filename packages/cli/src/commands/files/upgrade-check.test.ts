@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { NodeDisk } from "@vivarium/core/runtime";
 import { writeRefusal } from "@vivarium/server/internal/storage";
+import { createTempDirectory } from "@vivarium/test-support";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 
@@ -51,9 +51,8 @@ const injections: readonly [
 ];
 
 for (const [title, inject, code, expected] of injections) {
-  test(`upgrade-check handles ${title}`, async (t) => {
-    const folder = await mkdtemp(join(tmpdir(), "vivarium-upgrade-"));
-    t.after(() => rm(folder, { recursive: true }));
+  test(`upgrade-check handles ${title}`, async () => {
+    const folder = createTempDirectory();
     await cp(sample, folder, { recursive: true });
     await inject(join(folder, "version-2"));
     const terminal = new FakeTerminal();

@@ -1,22 +1,21 @@
 // Tests the gateway embedded in a server process, mainly how the server identifies HTTP callers.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { type RequestOptions, request } from "node:https";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { acl, connect, ipACL } from "@vivarium/client";
 import { collectLogs } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
+import { createTempDirectory } from "@vivarium/test-support";
 import { startFullServer } from "../server/start-full-server.ts";
 
 const pem = (name: string): string =>
   fileURLToPath(new URL(`../../../../server/src/tls/testdata/${name}.pem`, import.meta.url));
 
 async function serve(t: TestContext, settings: Record<string, unknown>) {
-  const dataDir = mkdtempSync(join(tmpdir(), "vivarium-gateway-"));
+  const dataDir = createTempDirectory();
   const all = {
     dataDir,
     clientPort: 0,
@@ -33,7 +32,6 @@ async function serve(t: TestContext, settings: Record<string, unknown>) {
   t.after(async () => {
     await zk.close();
     await server.stop();
-    rmSync(dataDir, { recursive: true, force: true });
   });
   return { zk, port: server.httpPort, log: () => JSON.stringify(records) };
 }

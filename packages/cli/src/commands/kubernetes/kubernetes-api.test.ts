@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { copyFile, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { copyFile, readFile, writeFile } from "node:fs/promises";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { KubernetesApi } from "./kubernetes-api.ts";
 
 const pem = (name: string): URL => new URL(`../../../../server/src/tls/testdata/${name}.pem`, import.meta.url);
@@ -22,8 +22,7 @@ async function serve(t: TestContext, authority: string) {
   }).listen(0, "127.0.0.1");
   t.after(() => server.close());
   await once(server, "listening");
-  const accountDirectory = await mkdtemp(join(tmpdir(), "vivarium-account-"));
-  t.after(() => rm(accountDirectory, { recursive: true }));
+  const accountDirectory = createTempDirectory();
   await writeFile(join(accountDirectory, "token"), "the-token\n");
   await copyFile(pem(authority), join(accountDirectory, "ca.crt"));
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;

@@ -1,19 +1,18 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { json } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "@vivarium/client";
+import { createTempDirectory } from "@vivarium/test-support";
 import { freePorts } from "@vivarium/test-support/processes";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { removeAtExit } from "../../testing/remove-at-exit.ts";
 
 const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 
@@ -41,8 +40,7 @@ class TestRelease {
 
   static async create(t: TestContext, size: number): Promise<TestRelease> {
     const release = new TestRelease(size);
-    release.#directory = await mkdtemp(join(tmpdir(), "vivarium-pods-"));
-    removeAtExit(release.#directory);
+    release.#directory = createTempDirectory();
     release.#ports = await freePorts(4);
     await writeFile(join(release.#directory, "token"), "the-token");
     const api = createServer(async (request, response) => {

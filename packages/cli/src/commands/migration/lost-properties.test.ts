@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { lostProperties } from "./lost-properties.ts";
 
 for (const [property, line, isLost] of [
@@ -12,9 +12,8 @@ for (const [property, line, isLost] of [
   ["jute.maxbuffer=8000000", "jute.maxbuffer=1048575", true],
   ["java.security.auth.login.config=/new.conf", "java.security.auth.login.config=/old.conf", true],
 ] as const) {
-  test(`-D${property} is ${isLost ? "lost" : "not lost"} if zoo.cfg has ${line}`, async (t) => {
-    const directory = await mkdtemp(join(tmpdir(), "vivarium-properties-"));
-    t.after(() => rm(directory, { recursive: true }));
+  test(`-D${property} is ${isLost ? "lost" : "not lost"} if zoo.cfg has ${line}`, async () => {
+    const directory = createTempDirectory();
     const file = join(directory, "zoo.cfg");
     await writeFile(file, line);
     const [name = "", value = ""] = property.split("=");

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { createTempDirectory } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { runShellScript, runShellWith } from "../testing/run-script.ts";
 
@@ -29,14 +29,13 @@ test("txnlog filters by subtree and prints JSON", async () => {
 });
 
 test("txnlog reports a corrupt or missing file and exits with 1", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "vivarium-files-"));
+  const folder = createTempDirectory();
   const file = join(folder, "log.1");
   await writeFile(file, "this is a text, and no log of transactions");
   const { code, err } = await runShellWith(["txnlog", file]);
   assert.equal(code, 1);
   assert.match(err, /this is not a transaction log/);
   assert.match((await runShellWith(["txnlog", join(folder, "missing")])).err, /ENOENT/);
-  await rm(folder, { recursive: true });
 });
 
 test("snapshot prints a snapshot in import format, for every compression type", async () => {
@@ -57,7 +56,7 @@ test("snapshot prints a snapshot in import format, for every compression type", 
 });
 
 test("containers and TTL nodes from a snapshot keep their types when imported", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "vivarium-files-"));
+  const folder = createTempDirectory();
   const server = await TestServer.start({ dataDir: join(folder, "data"), settings: { extendedTypesEnabled: true } });
   const { out } = await runShellWith([
     "snapshot",
@@ -77,5 +76,4 @@ test("containers and TTL nodes from a snapshot keep their types when imported", 
   const { out: log } = await runShellWith(["txnlog", join(version2, logs[0] ?? ""), "-p", "/copy"]);
   for (const expected of ["createContainer /copy/container", "createTTL /copy/ttl"])
     assert.ok(log.includes(expected), log);
-  await rm(folder, { recursive: true });
 });

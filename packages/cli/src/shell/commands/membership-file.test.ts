@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { runShellWith } from "../testing/run-script.ts";
 import { readMembershipFile } from "./membership-file.ts";
 
 const TWO_SERVERS = "server.1=a:1:2;3\nserver.2=b:1:2;3\n";
 
-async function fileWith(t: TestContext, text: string): Promise<string> {
-  const dir = await mkdtemp(join(tmpdir(), "membership-"));
-  t.after(() => rm(dir, { recursive: true }));
+async function fileWith(text: string): Promise<string> {
+  const dir = createTempDirectory();
   await writeFile(join(dir, "members.cfg"), text);
   return join(dir, "members.cfg");
 }
@@ -25,8 +24,8 @@ for (const entry of [
   "! comment \\\nserver.3=c:1:2;3",
   "server.3=replaced\nserver.3=c:1:2;3",
 ]) {
-  test(`a membership file can list a server as ${JSON.stringify(entry)}`, async (t) => {
-    assert.equal(await readMembershipFile(await fileWith(t, TWO_SERVERS + entry)), `${TWO_SERVERS}server.3=c:1:2;3`);
+  test(`a membership file can list a server as ${JSON.stringify(entry)}`, async () => {
+    assert.equal(await readMembershipFile(await fileWith(TWO_SERVERS + entry)), `${TWO_SERVERS}server.3=c:1:2;3`);
   });
 }
 
@@ -45,8 +44,8 @@ for (const [text, message] of [
   [`${TWO_SERVERS}\\u12`, /line 3/],
   ["server.1=a:1:2;3\nserver.2=b:1:2:observer;3", /only one voting server/],
 ] as const) {
-  test(`reconfig rejects the file ${JSON.stringify(text)} before it connects`, async (t) => {
-    const { code, err } = await runShellWith(["127.0.0.1:1", "reconfig", "-file", await fileWith(t, text)]);
+  test(`reconfig rejects the file ${JSON.stringify(text)} before it connects`, async () => {
+    const { code, err } = await runShellWith(["127.0.0.1:1", "reconfig", "-file", await fileWith(text)]);
     assert.match(err, message);
     assert.equal(code, 1);
   });

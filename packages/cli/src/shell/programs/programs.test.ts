@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync, watch } from "node:fs";
-import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { runShellScript, runShellWith } from "../testing/run-script.ts";
 
@@ -12,12 +12,9 @@ let server: TestServer;
 let folder: string;
 before(async () => {
   server = await TestServer.start();
-  folder = await mkdtemp(join(tmpdir(), "vivarium-programs-"));
+  folder = createTempDirectory();
 });
-after(async () => {
-  await server.stop();
-  await rm(folder, { recursive: true });
-});
+after(() => server.stop());
 
 const run = (...args: string[]) => runShellWith([server.connectString, ...args]);
 const nodeProgram = (code: string): string[] => [process.execPath, "-e", code];

@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 
 const skip = process.platform === "win32" && "replaces cmd.exe and taskkill with shell scripts";
 
-test("on Windows, a program runs through cmd.exe and is killed with its descendants", { skip }, (t) => {
-  const cwd = mkdtempSync(join(tmpdir(), "vivarium-program-"));
-  t.after(() => rmSync(cwd, { recursive: true }));
+test("on Windows, a program runs through cmd.exe and is killed with its descendants", { skip }, () => {
+  const cwd = createTempDirectory();
   for (const name of ["cmd.exe", "taskkill"])
     writeFileSync(join(cwd, name), `#!/bin/sh\necho "$@" >${name}.args\n`, { mode: 0o755 });
   // cross-spawn reads the platform when it is loaded, so this needs its own process.

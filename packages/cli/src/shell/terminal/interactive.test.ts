@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { runShellScript } from "../testing/run-script.ts";
 import { TestTerminal } from "../testing/test-terminal.ts";
@@ -94,7 +94,7 @@ test("deleteall asks for confirmation before it deletes descendants", () =>
 
 test("apply does not overwrite a change made while its prompt was open", () =>
   withTerminal(async (terminal) => {
-    const folder = await mkdtemp(join(tmpdir(), "vivarium-apply-"));
+    const folder = createTempDirectory();
     const file = join(folder, "tree.json");
     await writeFile(file, '{"/":"ours"}');
     await runShellScript(server, ["create /agreed old"]);
@@ -102,7 +102,6 @@ test("apply does not overwrite a change made while its prompt was open", () =>
     await runShellScript(server, ["set /agreed theirs"]);
     await terminal.type("y\r", "Another client changed /agreed");
     assert.equal((await runShellScript(server, ["get /agreed"])).out, "theirs\n");
-    await rm(folder, { recursive: true });
   }));
 
 test("invalid hosts are reported before the first prompt", async () => {

@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
+import { createTempDirectory } from "@vivarium/test-support";
 import { runShell } from "../run-shell.ts";
 import type { RunShellOptions } from "../run-shell-options.ts";
 import { Sink } from "./run-script.ts";
@@ -49,11 +47,9 @@ class Screen extends Sink {
 export class TestTerminal {
   readonly #keys = Object.assign(new PassThrough(), { isTTY: true, isRaw: false });
   readonly #screen = new Screen();
-  readonly #stateDir: string;
   readonly exitCode: Promise<number>;
 
   private constructor(stateDir: string, args: readonly string[], client?: RunShellOptions["client"]) {
-    this.#stateDir = stateDir;
     const environment = { XDG_STATE_HOME: stateDir, NO_COLOR: "1" };
     this.exitCode = runShell({
       args,
@@ -66,7 +62,7 @@ export class TestTerminal {
   }
 
   static async start(args: readonly string[], client?: RunShellOptions["client"]): Promise<TestTerminal> {
-    return new TestTerminal(await mkdtemp(join(tmpdir(), "vivarium-shell-")), args, client);
+    return new TestTerminal(createTempDirectory(), args, client);
   }
 
   /** Types `keys` and waits for the expected output. */
@@ -83,6 +79,5 @@ export class TestTerminal {
   async close(): Promise<void> {
     this.#keys.write("\x03quit\r");
     assert.equal(typeof (await this.exitCode), "number");
-    await rm(this.#stateDir, { recursive: true });
   }
 }

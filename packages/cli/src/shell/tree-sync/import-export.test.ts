@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdtemp, open, readFile, rm, symlink, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { open, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { entriesOf, parseTreeFile, writeEntries } from "@vivarium/tree-sync";
 import fc from "fast-check";
@@ -14,7 +14,7 @@ let server: TestServer;
 let folder: string;
 before(async () => {
   server = await TestServer.start();
-  folder = await mkdtemp(join(tmpdir(), "vivarium-declared-"));
+  folder = createTempDirectory();
   await runShellScript(server, [
     "create /app top",
     "create /app/a hello",
@@ -25,10 +25,7 @@ before(async () => {
     "create /app/closed secret world:anyone:r",
   ]);
 });
-after(async () => {
-  await server.stop();
-  await rm(folder, { recursive: true });
-});
+after(() => server.stop());
 
 const dump = async (path: string): Promise<string> => (await runShellScript(server, [`export ${path}`])).out;
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { runShellScript } from "../testing/run-script.ts";
 import { storedTreeText } from "./stored-tree.ts";
@@ -42,7 +42,7 @@ describe("the copy commands", () => {
   let folder: string;
   before(async () => {
     server = await TestServer.start();
-    folder = await mkdtemp(join(tmpdir(), "vivarium-refusals-"));
+    folder = createTempDirectory();
     await server.seed({ "/app": "app", "/app/a": "a", "/other": "other" });
     await runShellScript(server, [
       "create /masked x world:anyone:r,digest:anna:hash:a",
@@ -50,10 +50,7 @@ describe("the copy commands", () => {
     ]);
     for (const [name, text] of Object.entries(FILES)) await writeFile(join(folder, name), text);
   });
-  after(async () => {
-    await server.stop();
-    await rm(folder, { recursive: true });
-  });
+  after(() => server.stop());
 
   for (const [line, message] of REFUSALS) {
     test(`refuse "${line}", and change nothing`, async () => {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { CreateMode, connect, type ZooKeeper } from "@vivarium/client";
+import { createTempDirectory } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { runShellScript } from "../testing/run-script.ts";
 
@@ -13,12 +13,11 @@ let file: string;
 before(async () => {
   server = await TestServer.start();
   zk = await connect(server.connectString);
-  file = join(await mkdtemp(join(tmpdir(), "vivarium-sequences-")), "tree.json");
+  file = join(createTempDirectory(), "tree.json");
 });
 after(async () => {
   await zk.close();
   await server.stop();
-  await rm(join(file, ".."), { recursive: true });
 });
 
 /** Creates a sequential child and returns its number. */

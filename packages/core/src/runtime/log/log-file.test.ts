@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { openLogFile } from "./log-file.ts";
 
 test("a full log file is rotated, the oldest is deleted, and lines go to the fallback if the disk fails", () => {
-  const folder = mkdtempSync(join(tmpdir(), "vivarium-log-"));
+  const folder = createTempDirectory();
   const fallbackLines: string[] = [];
   const write = openLogFile({
     path: join(folder, "log"),

@@ -1,11 +1,8 @@
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
-import { mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import process from "node:process";
 import type { TestContext } from "node:test";
 import { collectLogs, type LogRecord } from "@vivarium/core/runtime";
+import { createTempDirectory } from "@vivarium/test-support";
 import { parseConfig } from "../../config/index.ts";
 import type { RunningServer } from "../../service/index.ts";
 import { startServer } from "../../startup/index.ts";
@@ -13,8 +10,7 @@ import type { Traffic } from "../../traffic/index.ts";
 import { type Admin, openAdmin } from "../open-admin.ts";
 
 /** The temporary parent of the servers' data directories. It is removed after the tests. */
-export const directory = await mkdtemp(join(tmpdir(), "vivarium-admin-"));
-process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
+export const directory = createTempDirectory();
 let servers = 0;
 
 const JAAS = {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { MemoryDisk, NodeDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { apacheSampleDirectory, copyOf } from "../testing/samples.ts";
 import { followLog } from "./follow-log.ts";
@@ -70,8 +70,8 @@ const damages: readonly [about: string, plant: (folder: string) => Promise<void>
 ];
 
 for (const [description, injectDamage, expected] of damages) {
-  test(`verifying finds ${description}`, async (t) => {
-    const folder = await copyOf(t, "rolled");
+  test(`verifying finds ${description}`, async () => {
+    const folder = await copyOf("rolled");
     await injectDamage(folder);
     const problems: string[] = [];
     for await (const report of verifyLogs(disk, await logFilesAt(disk, [folder]))) problems.push(...report.problems);
@@ -80,8 +80,8 @@ for (const [description, injectDamage, expected] of damages) {
   });
 }
 
-test("a log truncated at any offset is read up to there, and the offset is reported", async (t) => {
-  const path = join(await copyOf(t, "ensemble"), "log.100000001");
+test("a log truncated at any offset is read up to there, and the offset is reported", async () => {
+  const path = join(await copyOf("ensemble"), "log.100000001");
   const allLines = await linesOf(path);
   const bytes = await readFile(path);
   const end = bytes.length - bytes.reverse().findIndex((byte) => byte !== 0);
@@ -97,8 +97,8 @@ test("a log truncated at any offset is read up to there, and the offset is repor
 });
 
 for (const writtenBytes of [0, 20]) {
-  test(`a record of which a running server had written ${writtenBytes} bytes is not damage`, async (t) => {
-    const path = join(await copyOf(t, "ensemble"), "log.100000001");
+  test(`a record of which a running server had written ${writtenBytes} bytes is not damage`, async () => {
+    const path = join(await copyOf("ensemble"), "log.100000001");
     const bytes = await readFile(path);
     // The start of the record: before its checksum, its length, its header and the length of the path.
     const goodBytes = bytes.indexOf("/in-ensemble") - 4 - 32 - 4 - 8;
@@ -110,8 +110,8 @@ for (const writtenBytes of [0, 20]) {
   });
 }
 
-test("a damaged log is truncated at the damage, and a record with only a wrong checksum can be repaired", async (t) => {
-  const folder = await copyOf(t, "ensemble");
+test("a damaged log is truncated at the damage, and a record with only a wrong checksum can be repaired", async () => {
+  const folder = await copyOf("ensemble");
   const path = join(folder, "log.100000001");
   const allLines = await linesOf(path);
   await corruptFile(path, (bytes) => {
@@ -129,8 +129,8 @@ test("a damaged log is truncated at the damage, and a record with only a wrong c
   await assert.rejects(rewriteLog({ disk, from: path, to: join(folder, "cut") }), /it already exists/);
 });
 
-async function historyOf(t: TestContext, path: string): Promise<string[]> {
-  const folder = await copyOf(t, "standalone");
+async function historyOf(path: string): Promise<string[]> {
+  const folder = await copyOf("standalone");
   const history = new NodeHistory(path);
   const changes: string[] = [];
   for (const log of await logFilesAt(disk, [folder])) {
@@ -169,7 +169,7 @@ const histories: readonly [path: string, expected: readonly string[]][] = [
 ];
 
 for (const [path, expected] of histories) {
-  test(`the history of ${path}`, async (t) => assert.deepEqual(await historyOf(t, path), expected));
+  test(`the history of ${path}`, async () => assert.deepEqual(await historyOf(path), expected));
 }
 
 test("a log is followed from one file to the next", async () => {

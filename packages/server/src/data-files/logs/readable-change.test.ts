@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { Reader, Writer } from "@vivarium/core/jute";
 import { type ACL, OPEN_ACL_UNSAFE, OpCode, Perms, readTxn, type TxnBody, writeTxn } from "@vivarium/core/protocol";
 import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/core/runtime";
+import { createTempDirectory } from "@vivarium/test-support";
 import { Storage } from "../../storage/index.ts";
 import { DataTree, SnapshotLoader } from "../../tree/index.ts";
-import { temporaryDirectory } from "../testing/samples.ts";
 import { historyOf } from "./node-history.ts";
 import { type HistoryReader, readableChange } from "./readable-change.ts";
 
@@ -116,8 +116,8 @@ async function append(dataDir: string, zxid: number, body: TxnBody, takesSnapsho
 }
 
 for (const { title, txns, snapshotAt, lostLogs, readable } of cases) {
-  test(`history is shown only where the ACL is known and allows it: ${title}`, async (t) => {
-    const dataDir = await temporaryDirectory(t);
+  test(`history is shown only where the ACL is known and allows it: ${title}`, async () => {
+    const dataDir = createTempDirectory();
     for (const [at, body] of txns.entries()) await append(dataDir, at + 1, body, at + 1 === snapshotAt);
     const folder = join(dataDir, "version-2");
     const lost = ["snapshot.0", ...lostLogs.map((zxid) => `log.${zxid}`)];

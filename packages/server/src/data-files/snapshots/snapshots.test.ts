@@ -3,7 +3,8 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { NodeDisk } from "@vivarium/core/runtime";
-import { apacheSampleDirectory, copyOf, temporaryDirectory } from "../testing/samples.ts";
+import { createTempDirectory } from "@vivarium/test-support";
+import { apacheSampleDirectory, copyOf } from "../testing/samples.ts";
 import { PastTree } from "../tree-at.ts";
 import { compareSnapshots, type Difference } from "./compare.ts";
 import { type NodeEntry, readEntries } from "./read-nodes.ts";
@@ -52,7 +53,7 @@ for (const keptBytes of [undefined, 0]) {
   });
 }
 
-test("compression does not affect the nodes read, and a corrupted byte is detected", async (t) => {
+test("compression does not affect the nodes read, and a corrupted byte is detected", async () => {
   const [gz, plain] = [
     join(apacheSampleDirectory("snapshot-gz"), "snapshot.2d.gz"),
     join(apacheSampleDirectory("snapshot-none"), "snapshot.2d"),
@@ -61,7 +62,7 @@ test("compression does not affect the nodes read, and a corrupted byte is detect
     [gz, plain].map(async (file) => [...(await nodesOf(file)).keys()].sort()),
   );
   assert.deepEqual(gzipPaths, plainPaths);
-  const corrupted = join(await temporaryDirectory(t), "snapshot.2d");
+  const corrupted = join(createTempDirectory(), "snapshot.2d");
   await writeFile(corrupted, (await readFile(plain)).fill("x", 1000, 1001));
   await assert.rejects(nodesOf(corrupted), /cannot be read as a snapshot/);
   await assert.rejects(nodesOf(join(apacheSampleDirectory("rolled"), "log.1")), /cannot be read as a snapshot/);
@@ -85,8 +86,8 @@ test("nodes, bytes and children are summed for each subtree", async () => {
   assert.ok(subtrees.some(({ path }) => path === "/all/container"));
 });
 
-test("a past tree is the same regardless of the snapshot it is built from", async (t) => {
-  const folder = await copyOf(t, "rolled");
+test("a past tree is the same regardless of the snapshot it is built from", async () => {
+  const folder = await copyOf("rolled");
   const files = { disk, snapshots: folder, logs: folder };
   const last = 0x27;
   const all = new Map<number, Map<string, NodeEntry>>();

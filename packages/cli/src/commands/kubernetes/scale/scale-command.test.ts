@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { freePorts } from "@vivarium/test-support/processes";
 import { cliCommand } from "../../../testing/cli-command.ts";
 import { FakeTerminal } from "../../../testing/fake-terminal.ts";
@@ -43,9 +43,8 @@ async function scale(t: TestContext, cluster: Cluster, args: string): Promise<st
     return respond(200, { metadata: { resourceVersion: `${current}` }, data: { scale: current } });
   }).listen(0, "127.0.0.1");
   await once(api, "listening");
-  const account = await mkdtemp(join(tmpdir(), "vivarium-account-"));
+  const account = createTempDirectory();
   t.after(() => api.close());
-  t.after(() => rm(account, { recursive: true }));
   await writeFile(join(account, "token"), "token");
   const terminal = new FakeTerminal();
   const code = await cliCommand("kubernetes")({
