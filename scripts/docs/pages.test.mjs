@@ -9,6 +9,7 @@ import * as client from "@vivarium/client";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { TestServer } from "@vivarium/testkit";
 import { mailQueue } from "../../examples/mail-queue.mjs";
+import { needsPosix } from "../../tests/support/dist/index.js";
 import { commandsOf } from "./commands/page-commands.mjs";
 import { createSandbox } from "./commands/sandbox.mjs";
 import { patternOf } from "./commands/terminal.mjs";
@@ -49,38 +50,42 @@ for (const page of ["docs/guide/tutorial.md", "docs/guide/bindings.md"]) {
   });
 }
 
-test("the service of docs/guide/graceful-shutdown.md exits on SIGTERM and leaves nothing behind", {
-  skip: process.platform === "win32",
-}, async (t) => {
-  const server = await TestServer.start();
-  t.after(() => server.stop());
-  const { folder, localize, newTerminal } = await createSandbox(t);
-  const { code } = blocksOf(read("docs/guide/graceful-shutdown.md")).find(({ language }) => language === "js");
-  writeFileSync(join(folder, "page.mjs"), localize(adaptTo(server, code)));
-  const terminal = newTerminal();
-  await terminal.run("node page.mjs &", { output: /^started\n$/ });
-  await terminal.run("kill $! && wait $!", { output: /^stopped\n$/ });
-  await server.assertNoLeaks();
-});
+test(
+  "the service of docs/guide/graceful-shutdown.md exits on SIGTERM and leaves nothing behind",
+  needsPosix("bash"),
+  async (t) => {
+    const server = await TestServer.start();
+    t.after(() => server.stop());
+    const { folder, localize, newTerminal } = await createSandbox(t);
+    const { code } = blocksOf(read("docs/guide/graceful-shutdown.md")).find(({ language }) => language === "js");
+    writeFileSync(join(folder, "page.mjs"), localize(adaptTo(server, code)));
+    const terminal = newTerminal();
+    await terminal.run("node page.mjs &", { output: /^started\n$/ });
+    await terminal.run("kill $! && wait $!", { output: /^stopped\n$/ });
+    await server.assertNoLeaks();
+  },
+);
 
-test("the Vivarium examples of docs/guide/redis.md take a lock, run a job and exit on SIGTERM", {
-  skip: process.platform === "win32",
-}, async (t) => {
-  const server = await TestServer.start();
-  t.after(() => server.stop());
-  const { folder, newTerminal } = await createSandbox(t);
-  const examples = blocksOf(read("docs/guide/redis.md")).filter(({ before }) => before.includes("With Vivarium"));
-  const program = [
-    'const writeReport = ({ token }) => console.log("token " + token);',
-    "const sendMail = ({ to }) => console.log(to);",
-    ...examples.map(({ code }) => adaptTo(server, code)),
-  ];
-  writeFileSync(join(folder, "page.mjs"), program.join("\n"));
-  const terminal = newTerminal();
-  await terminal.run("node page.mjs &", { output: /^token \d+\nada@example.org\n$/ });
-  await terminal.run("kill $! && wait $!");
-  await server.assertNoLeaks();
-});
+test(
+  "the Vivarium examples of docs/guide/redis.md take a lock, run a job and exit on SIGTERM",
+  needsPosix("bash"),
+  async (t) => {
+    const server = await TestServer.start();
+    t.after(() => server.stop());
+    const { folder, newTerminal } = await createSandbox(t);
+    const examples = blocksOf(read("docs/guide/redis.md")).filter(({ before }) => before.includes("With Vivarium"));
+    const program = [
+      'const writeReport = ({ token }) => console.log("token " + token);',
+      "const sendMail = ({ to }) => console.log(to);",
+      ...examples.map(({ code }) => adaptTo(server, code)),
+    ];
+    writeFileSync(join(folder, "page.mjs"), program.join("\n"));
+    const terminal = newTerminal();
+    await terminal.run("node page.mjs &", { output: /^token \d+\nada@example.org\n$/ });
+    await terminal.run("kill $! && wait $!");
+    await server.assertNoLeaks();
+  },
+);
 
 test("examples/mail-queue.mjs skips a duplicate, and retries a job until it is a dead letter", async (t) => {
   const server = await TestServer.start();
@@ -135,9 +140,7 @@ test("commands are found in all three forms", () => {
   ]);
 });
 
-test("a failing command or unexpected output is detected", {
-  skip: process.platform === "win32",
-}, async (t) => {
+test("a failing command or unexpected output is detected", needsPosix("bash"), async (t) => {
   const terminal = (await createSandbox(t)).newTerminal();
   await terminal.run("seq 9 12", { output: patternOf("9\n…\n…2\n") });
   await assert.rejects(terminal.run("false | cat"), /Exited with code 1/);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, needsPosix } from "@vivarium/test-support";
 import { requestStop } from "./stop-requests.ts";
 
 for (const [platform, childPlatform, expected, title] of [
@@ -10,8 +10,8 @@ for (const [platform, childPlatform, expected, title] of [
   ["win32", "linux", ["SIGTERM"], "falls back to the signal if the process has no pipe"],
   ["linux", "linux", ["SIGTERM"], "sends SIGTERM"],
 ] as const) {
-  const skip = process.platform === "win32" && expected.length > 0;
-  test(`a stop request on ${platform} ${title}`, { skip }, async (t) => {
+  const options = expected.length > 0 ? needsPosix("SIGTERM") : {};
+  test(`a stop request on ${platform} ${title}`, options, async (t) => {
     // Except on Windows, the name of the pipe is a socket file in the working directory.
     const [previous, directory] = [process.cwd(), createTempDirectory()];
     process.chdir(directory);

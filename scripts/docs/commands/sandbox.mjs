@@ -54,7 +54,8 @@ export async function createSandbox(t) {
     return terminals.at(-1);
   }
 
-  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  // On Windows, a junction needs no privilege. Other systems ignore the type.
+  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"), "junction");
   writeFileSync(join(folder, "zoo.cfg"), localize(zooCfg));
   return { folder, localize, newTerminal };
 }

@@ -5,12 +5,17 @@ import process from "node:process";
 import { createTempDirectory } from "./temp-directory.ts";
 
 /** Options for `test`, with the reason why it is skipped on this system. */
-interface SkipOptions {
+export interface SkipOptions {
   readonly skip: string | false;
 }
 
 /** Returns a path in the form for a zoo.cfg or another properties file, where a backslash is an escape character. */
 export const withForwardSlashes = (path: string): string => path.replaceAll(sep, "/");
+
+/** Makes each slash in a pattern also match a backslash or a drive such as `C:\`, for messages that name a file. */
+export function pathPattern({ source, flags }: RegExp): RegExp {
+  return new RegExp(source.replaceAll("\\/", String.raw`(?:[A-Za-z]:)?[\\/]`), flags);
+}
 
 /** Skips a test on macOS and Windows, which lack the feature. */
 export function needsLinux(feature: string): SkipOptions {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
+import { needsPosix } from "@vivarium/test-support";
 import { cliCommand } from "../testing/cli-command.ts";
 import { FakeTerminal } from "../testing/fake-terminal.ts";
 
@@ -10,7 +11,7 @@ async function scriptFor(shell: string): Promise<string> {
   return terminal.printed;
 }
 
-test("the bash script completes commands, options and choices", { skip: process.platform === "win32" }, async () => {
+test("the bash script completes commands, options and choices", needsPosix("bash"), async () => {
   const script = `${await scriptFor("bash")}
 COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _vivarium; echo "\${COMPREPLY[*]}"`;
   for (const [typed, expected] of [

@@ -1,7 +1,7 @@
 /** Runs the help example of every command, with the nodes, files and programs that the examples refer to. */
 import assert from "node:assert/strict";
 import { copyFile, readdir, readFile, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { delimiter, join } from "node:path";
 import { Readable } from "node:stream";
 import { before, test } from "node:test";
 import { CreateMode } from "@vivarium/client";
@@ -18,6 +18,8 @@ const TREE = [
   ...[1, 2].map((id) => `create -p /services/web/member_${id} '{"version":1,"host":"a"}'`),
 ];
 const PROGRAMS = ["backup.sh", "report.sh", "systemctl", "editor"];
+/** Records its arguments. On Windows, `startProgram` interprets the first line. */
+const PROGRAM = '#!/usr/bin/env node\nrequire("fs").appendFileSync("ran", process.argv.slice(2).join(" "));';
 
 /** Commands to run before an example. */
 const SETUP: Readonly<Record<string, string>> = {
@@ -46,8 +48,8 @@ let folder: string;
 before(async () => {
   folder = createTempDirectory();
   process.chdir(folder);
-  Object.assign(process.env, { PATH: `${folder}:${process.env["PATH"]}`, VISUAL: "editor" });
-  for (const name of PROGRAMS) await writeFile(name, '#!/bin/sh\necho "$@" >> ran\n', { mode: 0o755 });
+  Object.assign(process.env, { PATH: `${folder}${delimiter}${process.env["PATH"]}`, VISUAL: "editor" });
+  for (const name of PROGRAMS) await writeFile(name, PROGRAM, { mode: 0o755 });
   await writeFile("ran", "");
   await writeFile("app.yaml", "/port: 80\n");
   const server = await TestServer.start({ dataDir: join(folder, "data"), settings: { snapCount: 2, preAllocSize: 0 } });

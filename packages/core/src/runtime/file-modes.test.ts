@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { chmod, chown, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, needsPosix, needsRoot } from "@vivarium/test-support";
 import { replaceFile } from "./file-modes.ts";
 import { NodeDisk } from "./node-disk.ts";
 
-const posix = { skip: process.platform === "win32" };
+const posix = needsPosix("file modes");
 const modeOf = async (path: string): Promise<number> => (await stat(path)).mode & 0o777;
 
 async function directoryFor(t: TestContext, umask: number): Promise<string> {
@@ -34,7 +34,7 @@ for (const [mode, umask] of [
   });
 }
 
-test("a file that root replaces keeps its owner and group", { skip: process.getuid?.() !== 0 }, async (t) => {
+test("a file that root replaces keeps its owner and group", needsRoot(), async (t) => {
   const file = join(await directoryFor(t, 0), "out");
   await writeFile(file, "old");
   await chown(file, 1234, 2345);

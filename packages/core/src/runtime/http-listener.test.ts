@@ -4,7 +4,7 @@ import { EventEmitter, once } from "node:events";
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { stepsPerAccept } from "@vivarium/test-support";
+import { needsLinux, stepsPerAccept } from "@vivarium/test-support";
 import { MemoryBudget } from "../base/index.ts";
 import { yieldToEventLoop } from "./accept-priority.ts";
 import { type HttpListenOptions, listenForHttp } from "./http-listener.ts";
@@ -45,17 +45,21 @@ async function connectTo(
 
 const closingOf = (socket: Socket) => new Promise((resolve) => socket.once("close", resolve));
 
-test("a busy client lets waiting connections be accepted first", { skip: process.platform !== "linux" }, async (t) => {
-  const handler = new EventEmitter();
-  const socket: Socket = await connectTo(t, (_, response) => {
-    response.end();
-    socket.write(REQUEST);
-    handler.emit("request");
-  });
-  socket.resume().write(REQUEST);
-  const requests = await stepsPerAccept(() => once(handler, "request"));
-  assert.ok(requests < 0.75, `${requests} requests per connection`);
-});
+test(
+  "a busy client lets waiting connections be accepted first",
+  needsLinux("connections that are queued before connect returns"),
+  async (t) => {
+    const handler = new EventEmitter();
+    const socket: Socket = await connectTo(t, (_, response) => {
+      response.end();
+      socket.write(REQUEST);
+      handler.emit("request");
+    });
+    socket.resume().write(REQUEST);
+    const requests = await stepsPerAccept(() => once(handler, "request"));
+    assert.ok(requests < 0.75, `${requests} requests per connection`);
+  },
+);
 
 test("a client that half-closes after its request gets a response that is written at once", async (t) => {
   const socket = await connectTo(t, (_, response) => response.end("done"));

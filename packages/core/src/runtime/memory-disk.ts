@@ -1,4 +1,4 @@
-import { basename, dirname, join, resolve } from "node:path";
+import { basename, dirname, posix, resolve, sep } from "node:path";
 import type { Clock } from "./clock.ts";
 import { DirectoryLockedError, type Disk, type DiskFile, type DiskLock, type FileInfo, OpenMode } from "./disk.ts";
 import { MemoryDirectory } from "./memory-directory.ts";
@@ -28,10 +28,17 @@ export interface MemoryDiskOptions {
   capacityBytes?: number;
 }
 
+/** Converts a Windows path such as `C:\data\log.1` to `/data/log.1`. */
+const toPosix = (path: string): string => (sep === "/" ? path : path.replace(/^\w:/, "").replaceAll(sep, "/"));
+
+const absolute = (path: string): string => toPosix(resolve(path));
+
 /**
  * An in-memory disk that can lose data as a real one does. `crash` simulates a power failure: each unsynced sector and
  * name is kept or lost at random, and pending operations never complete. It can also inject faults: a full disk,
  * failing operations and slow syncs.
+ *
+ * It has no drives. On Windows too, `fault` and `contents` report paths such as `/data/log.1`.
  */
 export class MemoryDisk implements Disk {
   capacityBytes: number;
@@ -94,7 +101,7 @@ export class MemoryDisk implements Disk {
         const file = directory.get(name) as MemoryFile;
         const content = new Uint8Array(file.size);
         file.read(content, 0);
-        contents.set(join(path, name), content);
+        contents.set(posix.join(path, name), content);
       }
     }
     return contents;
@@ -137,7 +144,7 @@ export class MemoryDisk implements Disk {
 
   readDirectory(path: string): Promise<string[]> {
     return this.perform("readDirectory", path, () => {
-      const absolutePath = resolve(path);
+      const absolutePath = absolute(path);
       const subdirectories = [...this.#directories.keys()].filter(
         (other) => other !== absolutePath && dirname(other) === absolutePath,
       );
@@ -147,8 +154,8 @@ export class MemoryDisk implements Disk {
 
   stat(path: string): Promise<FileInfo | null> {
     return this.perform("stat", path, () => {
-      if (this.#directories.has(resolve(path))) return { kind: "directory", sizeBytes: 0, modifiedMs: 0 };
-      const file = this.#directories.get(dirname(resolve(path)))?.get(basename(path));
+      if (this.#directories.has(absolute(path))) return { kind: "directory", sizeBytes: 0, modifiedMs: 0 };
+      const file = this.#directories.get(dirname(absolute(path)))?.get(basename(path));
       if (file === undefined) return null;
       return { kind: "file", sizeBytes: file.size, modifiedMs: file.modifiedMs };
     });
@@ -156,7 +163,7 @@ export class MemoryDisk implements Disk {
 
   rename(from: string, to: string): Promise<void> {
     return this.perform("rename", from, () => {
-      if (this.#directories.has(resolve(from))) return this.#renameDirectory(resolve(from), resolve(to));
+      if (this.#directories.has(absolute(from))) return this.#renameDirectory(absolute(from), absolute(to));
       const file = this.#parent(from).get(basename(from));
       if (file === undefined) throw failure("ENOENT", "rename", from);
       this.#parent(to).set(basename(to), file);
@@ -169,7 +176,7 @@ export class MemoryDisk implements Disk {
     this.#parent(to);
     if (this.#directories.has(to) && !this.#isEmpty(to)) throw failure("ENOTEMPTY", "rename", to);
     for (const [path, directory] of [...this.#directories]) {
-      if (!join(path, "/").startsWith(join(from, "/"))) continue;
+      if (!posix.join(path, "/").startsWith(posix.join(from, "/"))) continue;
       this.#directories.delete(path);
       this.#directories.set(to + path.slice(from.length), directory);
     }
@@ -203,14 +210,18 @@ export class MemoryDisk implements Disk {
   }
 
   #makeDirectory(path: string): void {
-    for (let absolutePath = resolve(path); !this.#directories.has(absolutePath); absolutePath = dirname(absolutePath)) {
+    for (
+      let absolutePath = absolute(path);
+      !this.#directories.has(absolutePath);
+      absolutePath = dirname(absolutePath)
+    ) {
       this.#directories.set(absolutePath, new MemoryDirectory());
     }
   }
 
   removeDirectory(path: string): Promise<void> {
     return this.perform("removeDirectory", path, () => {
-      const absolutePath = resolve(path);
+      const absolutePath = absolute(path);
       if (!this.#isEmpty(absolutePath)) throw failure("ENOTEMPTY", "rmdir", path);
       this.#directories.delete(absolutePath);
     });
@@ -229,7 +240,7 @@ export class MemoryDisk implements Disk {
 
   lock(path: string, holder: string): Promise<DiskLock> {
     return this.perform("lock", path, () => {
-      const absolutePath = resolve(path);
+      const absolutePath = absolute(path);
       this.#directory(absolutePath);
       const other = this.#locks.get(absolutePath);
       if (other !== undefined) throw new DirectoryLockedError(absolutePath, other);
@@ -239,7 +250,7 @@ export class MemoryDisk implements Disk {
   }
 
   #directory(path: string): MemoryDirectory {
-    const directory = this.#directories.get(path) ?? this.#directories.get(resolve(path));
+    const directory = this.#directories.get(path) ?? this.#directories.get(absolute(path));
     if (directory === undefined) throw failure("ENOENT", "open", path);
     return directory;
   }
@@ -262,7 +273,7 @@ export class MemoryDisk implements Disk {
       const complete = (): void => {
         if (generation !== this.#generation) return;
         if (this.#held !== null) return void this.#held.push(complete);
-        const code = this.fault(operation, path);
+        const code = this.fault(operation, toPosix(path));
         if (code !== null) return reject(failure(code, operation, path));
         try {
           resolvePromise(action());

@@ -6,18 +6,18 @@ import { cpSync, rmSync, statSync, symlinkSync } from "node:fs";
 import net from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, needsLinux } from "@vivarium/test-support";
 import { NodeDisk } from "./index.ts";
 import { holderOf, lockDirectory } from "./node-directory-lock.ts";
 import { flockDirectory } from "./node-flock.ts";
 
-const notLinux = process.platform !== "linux";
+const onLinux = needsLinux("the flock program and abstract sockets");
 const UNSHARE = ["unshare", "--user", "--map-root-user", "--net"];
 const canUnshare = spawnSync("unshare", [...UNSHARE.slice(1), "true"]).status === 0;
 
 for (const [holderDescription, prefix, skip] of [
   ["another process", [], false],
-  ["a process in another network namespace", UNSHARE, !canUnshare],
+  ["a process in another network namespace", UNSHARE, !canUnshare && "needs unshare"],
 ] as const) {
   test(`a directory locked by ${holderDescription} is refused until that process is killed`, { skip }, async (t) => {
     const directory = createTempDirectory();
@@ -41,7 +41,7 @@ for (const [holderDescription, prefix, skip] of [
   });
 }
 
-test("the flock alone excludes a server, as it does between containers", { skip: notLinux }, async () => {
+test("the flock alone excludes a server, as it does between containers", onLinux, async () => {
   const directory = createTempDirectory();
   const flock = await flockDirectory(directory);
   assert.ok(flock.kind === "locked");
@@ -50,7 +50,7 @@ test("the flock alone excludes a server, as it does between containers", { skip:
   await (await lockDirectory(directory, "us")).release();
 });
 
-test("the socket lock alone is enough to exclude a server", { skip: notLinux }, async () => {
+test("the socket lock alone is enough to exclude a server", onLinux, async () => {
   const directory = createTempDirectory();
   const { dev, ino, birthtimeNs } = statSync(directory, { bigint: true });
   const socketLock = net.createServer().listen(`\0vivarium/${dev}/${ino}/${birthtimeNs}`);
@@ -60,7 +60,7 @@ test("the socket lock alone is enough to exclude a server", { skip: notLinux }, 
   await (await lockDirectory(directory, "us")).release();
 });
 
-test("a locked directory can be copied, and the copy is not locked", { skip: notLinux }, async () => {
+test("a locked directory can be copied, and the copy is not locked", onLinux, async () => {
   const [directory, copy] = [createTempDirectory(), createTempDirectory()];
   const lock = await lockDirectory(directory, "us");
   cpSync(directory, copy, { recursive: true });
@@ -69,7 +69,7 @@ test("a locked directory can be copied, and the copy is not locked", { skip: not
   await lock.release();
 });
 
-test("without the flock program, the lock warns and holds within the namespace", { skip: notLinux }, async () => {
+test("without the flock program, the lock warns and holds within the namespace", onLinux, async () => {
   const directory = createTempDirectory();
   // A search of PATH would fail with EACCES if the user cannot read one of its directories.
   const lock = await lockDirectory(directory, "us", join(directory, "no-such-program"));
@@ -93,9 +93,7 @@ test("on Windows, the lock excludes a second server and its holder stays readabl
   await (await disk.lock(directory, "second")).release();
 });
 
-test("a full disk does not prevent the lock, and the holder is recorded later", {
-  skip: notLinux,
-}, async () => {
+test("a full disk does not prevent the lock, and the holder is recorded later", needsLinux("/dev/full"), async () => {
   const directory = createTempDirectory();
   const file = join(directory, "vivarium.lock");
   symlinkSync("/dev/full", file);

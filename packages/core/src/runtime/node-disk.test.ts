@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, needsLinux, needsPosix } from "@vivarium/test-support";
 import { NodeDisk } from "./index.ts";
 
 for (const [platform, expected, title] of [
   ["darwin", ["write", "fdatasync"], "calls fdatasync, because O_DSYNC does not flush the drive's cache"],
   ["linux", ["write with O_DSYNC"], "is one write with O_DSYNC"],
 ] as const) {
-  test(`a durable write on ${platform} ${title}`, { skip: fs.constants.O_DSYNC === undefined }, async (t) => {
+  test(`a durable write on ${platform} ${title}`, needsPosix("O_DSYNC"), async (t) => {
     const directory = createTempDirectory();
     const file = await new NodeDisk({ platform }).open(join(directory, "log"), "create");
     const opens = t.mock.method(fs, "open");
@@ -30,9 +30,7 @@ for (const [platform, expected, title] of [
   });
 }
 
-test("a directory that its file system cannot sync is not an error", {
-  skip: process.platform !== "linux",
-}, async () => {
+test("a directory that its file system cannot sync is not an error", needsLinux("/proc"), async () => {
   // fsync on procfs fails with EINVAL.
   await new NodeDisk().syncDirectory("/proc");
   await assert.rejects(new NodeDisk().syncDirectory("/proc/missing"), { code: "ENOENT" });

@@ -1,45 +1,48 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
+import { needsLinux, needsPosix } from "@vivarium/test-support";
 import type { Connection } from "./network.ts";
 import { setNodeInternalsEnabled } from "./node-internals.ts";
 import { NodeNetwork } from "./node-network.ts";
 
-const linuxOnly = { skip: process.platform !== "linux" };
-
 for (const isEnabled of [true, false]) {
   const mode = isEnabled ? "with Node.js internals" : "with documented APIs only";
 
-  test(`${mode}, accepted connections ${isEnabled ? "share one" : "share no"} read buffer`, linuxOnly, async (t) => {
-    setNodeInternalsEnabled(isEnabled);
-    t.after(() => setNodeInternalsEnabled(true));
-    const network = new NodeNetwork();
-    const chunks: Uint8Array[] = [];
-    const echo = (connection: Connection) => {
-      connection.onData = (chunk) => {
-        chunks.push(chunk);
-        connection.write(chunk.slice());
+  test(
+    `${mode}, accepted connections ${isEnabled ? "share one" : "share no"} read buffer`,
+    needsPosix("sockets that can share a read buffer"),
+    async (t) => {
+      setNodeInternalsEnabled(isEnabled);
+      t.after(() => setNodeInternalsEnabled(true));
+      const network = new NodeNetwork();
+      const chunks: Uint8Array[] = [];
+      const echo = (connection: Connection) => {
+        connection.onData = (chunk) => {
+          chunks.push(chunk);
+          connection.write(chunk.slice());
+        };
       };
-    };
-    const listener = await network.listen({ host: "127.0.0.1", port: 0, zeroCopyReads: true }, echo);
-    t.after(() => listener.close());
-    for (const byte of [1, 2]) {
-      const client = network.connect({ host: "127.0.0.1", port: listener.port });
-      client.onConnect = () => client.write(Uint8Array.of(byte));
-      const reply = await new Promise<Uint8Array>((resolve, reject) => {
-        client.onData = resolve;
-        client.onClose = reject;
-      });
-      client.destroy();
-      assert.deepEqual([...reply], [byte]);
-    }
-    assert.deepEqual(
-      chunks.map((chunk) => chunk[0]),
-      isEnabled ? [2, 2] : [1, 2],
-    );
-  });
+      const listener = await network.listen({ host: "127.0.0.1", port: 0, zeroCopyReads: true }, echo);
+      t.after(() => listener.close());
+      for (const byte of [1, 2]) {
+        const client = network.connect({ host: "127.0.0.1", port: listener.port });
+        client.onConnect = () => client.write(Uint8Array.of(byte));
+        const reply = await new Promise<Uint8Array>((resolve, reject) => {
+          client.onData = resolve;
+          client.onClose = reject;
+        });
+        client.destroy();
+        assert.deepEqual([...reply], [byte]);
+      }
+      assert.deepEqual(
+        chunks.map((chunk) => chunk[0]),
+        isEnabled ? [2, 2] : [1, 2],
+      );
+    },
+  );
 
-  test(`${mode}, a listener refuses connections that would use the spare file descriptors`, linuxOnly, () => {
+  test(`${mode}, a listener refuses connections that would use the spare file descriptors`, needsLinux("/proc"), () => {
     // The limit is 256, so descriptors from 192 on are spare. The program opens files up to a given descriptor and connects.
     const program = `
       import { openSync } from "node:fs";

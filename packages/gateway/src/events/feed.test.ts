@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { MemoryBudget } from "@vivarium/core/runtime";
-import { stepsPerAccept } from "@vivarium/test-support";
+import { needsLinux, stepsPerAccept } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { nodeStateOf } from "./feed.ts";
 
@@ -21,12 +21,16 @@ async function waitingEvents(t: TestContext) {
   return events;
 }
 
-test("large events let waiting connections be accepted first", { skip: process.platform !== "linux" }, async (t) => {
-  const states = (await waitingEvents(t)).map(({ state }) => state);
-  const events = await stepsPerAccept(() => states.shift() ?? assert.fail("every event was encoded first"));
-  await Promise.all(states);
-  assert.ok(events < 0.75, `${events} events per connection`);
-});
+test(
+  "large events let waiting connections be accepted first",
+  needsLinux("connections that are queued before connect returns"),
+  async (t) => {
+    const states = (await waitingEvents(t)).map(({ state }) => state);
+    const events = await stepsPerAccept(() => states.shift() ?? assert.fail("every event was encoded first"));
+    await Promise.all(states);
+    assert.ok(events < 0.75, `${events} events per connection`);
+  },
+);
 
 test("the large event of a closed feed is dropped without waiting for those of other feeds", async (t) => {
   const [open, closed] = (await waitingEvents(t)).slice(-2);

@@ -4,11 +4,11 @@ import { constants, openSync, readdirSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, needsPosix } from "@vivarium/test-support";
 import { DiskCheck } from "./disk-check.ts";
 
 test("a hanging disk is reported, and repeated checks block only one thread", {
-  skip: process.platform === "win32",
+  ...needsPosix("a FIFO"),
   timeout: 30_000,
 }, async (t) => {
   const directory = createTempDirectory();

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { mkdtemp, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
-import process from "node:process";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
+import { needsLinux } from "@vivarium/test-support";
 import { metricDefinitions } from "../metric-tables/index.ts";
 import { DiskMetrics } from "./disk-metrics.ts";
 import { type AdminFixture, directory, startAdminFixture as start } from "./testing/admin-fixture.ts";
@@ -28,7 +28,7 @@ const panels = readFileSync(new URL("../../src/admin/testdata/grafana-10465-seri
 const GUIDE_SERIES = `znode_count num_alive_connections approximate_data_size watch_count election_time_count
   open_file_descriptor_count fsynctime_sum snapshottime_sum avg_latency jvm_memory_bytes_used jvm_memory_bytes_max`;
 
-const onLinux = { skip: process.platform !== "linux" };
+const onLinux = needsLinux("/proc");
 
 test(
   "only the documented panels of dashboard 10465 lack metrics, and Apache's alerts lack none",

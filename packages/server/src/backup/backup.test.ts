@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { zxidHex } from "@vivarium/core/protocol";
 import { type Disk, type MemoryDisk, NodeDisk } from "@vivarium/core/runtime";
+import { pathPattern } from "@vivarium/test-support";
 import {
   type Backup,
   BackupFolder,
@@ -201,7 +202,7 @@ test("leftovers of an interrupted run are removed, but a backup that lost its ma
   await (await folder.lock("a test")).release();
   const problems: string[] = [];
   assert.deepEqual(await folder.backups(({ message }) => problems.push(message)), []);
-  assert.match(problems.join(), /^\/backups\/20260101T000000Z has no backup.json/);
+  assert.match(problems.join(), pathPattern(/^\/backups\/20260101T000000Z has no backup.json/));
   await disk.rename("/kept", join(backup.path, "backup.json"));
   assert.equal((await backupsOf(disk)).length, 1);
 });
@@ -300,7 +301,7 @@ test("a restored data directory starts in a later epoch", async () => {
   const { tree } = await loadBackup(backup, through);
   const restore = (dataDir: string) => restoreDirectory({ disk, clock, dataDir, tree, lastEpoch: 4 });
   const restored = await restore("/new");
-  assert.deepEqual([restored.epoch, restored.snapshotPath], [1004, "/new/version-2/snapshot.3ec00000000"]);
+  assert.deepEqual([restored.epoch, restored.snapshotPath], [1004, resolve("/new/version-2/snapshot.3ec00000000")]);
   const copy = await loadBackup(backup, through);
   const second = await restoreDirectory({ disk, clock, dataDir: "/second", tree: copy.tree, lastEpoch: 9 });
   assert.equal(second.clusterId, restored.clusterId, "members restored from one backup and zxid share the ID");
@@ -318,7 +319,7 @@ test("a restored data directory starts in a later epoch", async () => {
     "snapshot.3ec00000000",
   ]);
   await assert.rejects(restore("/new"), /already contains server data \(snapshot.3ec00000000\).*Nothing was changed/);
-  await assert.rejects(restore("/data"), /\/data is in use by a small server/);
+  await assert.rejects(restore("/data"), pathPattern(/\/data is in use by a small server/));
 });
 
 const apache = fileURLToPath(new URL("../../src/storage/testdata/apache-3.9.5/", import.meta.url));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { describe, test } from "node:test";
 import { zxidEpoch } from "@vivarium/core/protocol";
-import { dataOf, getData, setData } from "@vivarium/test-support";
+import { dataOf, getData, pathPattern, setData } from "@vivarium/test-support";
 import {
   assertServes,
   corrupt,
@@ -196,7 +196,7 @@ test("the problem names the file that it is about", async () => {
     member,
     older((path) => !isInLogDir(path)),
   );
-  assert.match((await accept(ensemble, member, false)).problem, /^\/data\/version-2\/\w+Epoch: it says/);
+  assert.match((await accept(ensemble, member, false)).problem, pathPattern(/^\/data\/version-2\/\w+Epoch: it says/));
   await ensemble.end();
 });
 

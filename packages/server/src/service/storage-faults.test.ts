@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DiskOperation } from "@vivarium/core/runtime";
-import { create, exists, getData, summarizePackets } from "@vivarium/test-support";
+import { create, exists, getData, pathPattern, summarizePackets } from "@vivarium/test-support";
 import { type Settings, TestBed } from "./testing/test-bed.ts";
 
 /** Fails one kind of operation on the files whose path matches. */
@@ -125,7 +125,10 @@ for (const { operation, path } of [
       if (summarizePackets(client.take()).length === 0) break;
     }
     const error = await waitForFailure(bed);
-    assert.match(error.message, /\/data\/version-2\/snapshot\.[0-9a-f]+: writing a snapshot failed.*Free some space/);
+    assert.match(
+      error.message,
+      pathPattern(/\/data\/version-2\/snapshot\.[0-9a-f]+: writing a snapshot failed.*Free some space/),
+    );
     assert.ok(acknowledged > 3);
     bed.disk.fault = () => null;
     bed.powerFailure();
@@ -163,7 +166,7 @@ for (const { name, operation, path, code, message } of [
     operation: "makeDirectory",
     path: /./,
     code: "EACCES",
-    message: /\/data\/version-2: creating/,
+    message: pathPattern(/\/data\/version-2: creating/),
   },
   { name: "a read-only file system", operation: "makeDirectory", path: /./, code: "EROFS", message: /read-only/ },
   {
@@ -196,7 +199,7 @@ test("start: a data directory in use is refused without affecting the server tha
   const { running } = bed;
   const client = await bed.client();
   bed.settings = { clientPort: 2182 };
-  await assert.rejects(bed.start(), /\/data is in use by vivarium server, port 2181.*stop that process/);
+  await assert.rejects(bed.start(), pathPattern(/\/data is in use by vivarium server, port 2181.*stop that process/));
   assert.equal(await client.outcome(create("/a")), "OK");
   await bed.clock.runUntil(running.stop());
 });
@@ -207,7 +210,7 @@ test("start: a snapshot with a flipped bit is rejected", async () => {
   await client.call(create("/a"));
   await bed.stop();
   await damage(bed, /^snapshot/, 40);
-  await assert.rejects(bed.start(), /\/data\/version-2\/snapshot\.0/);
+  await assert.rejects(bed.start(), pathPattern(/\/data\/version-2\/snapshot\.0/));
 });
 
 test("start: a flipped bit in the middle of the log fails startup with the file name", async () => {
@@ -216,7 +219,7 @@ test("start: a flipped bit in the middle of the log fails startup with the file 
   for (let i = 0; i < 20; i++) await client.call(create(`/n${i}`, { data: "x".repeat(100) }));
   await bed.stop();
   await damage(bed, /^log/, 1000);
-  await assert.rejects(bed.start(), /\/data\/version-2\/log\.[0-9a-f]+/);
+  await assert.rejects(bed.start(), pathPattern(/\/data\/version-2\/log\.[0-9a-f]+/));
 });
 
 async function damage(bed: TestBed, name: RegExp, at: number): Promise<void> {

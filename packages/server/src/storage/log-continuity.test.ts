@@ -1,5 +1,6 @@
 /** Tests gaps in the log. A gap is valid if a snapshot covers it, but the log is never replayed across it. */
 import assert from "node:assert/strict";
+import { resolve } from "node:path";
 import { test } from "node:test";
 import { makeZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { changeFile, flipBit, logContent, range, receiveSnapshot, writeAll } from "./testing/data-files.ts";
@@ -133,7 +134,7 @@ test("after a purge, a member with a gap recovers from each snapshot that remain
     await env.settle(server.storage.takeSnapshot(server.state.source()));
     server.storage.rollLog();
   }
-  assert.deepEqual(await env.settle(server.storage.purge()), ["/data/version-2/snapshot.0"]);
+  assert.deepEqual(await env.settle(server.storage.purge()), [resolve("/data/version-2/snapshot.0")]);
   for (const name of ["snapshot.200000002", "snapshot.200000001"]) {
     env.disk.crash();
     changeFile(env, name, flipBit(30));

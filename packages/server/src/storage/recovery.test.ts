@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Writer } from "@vivarium/core/jute";
 import { makeZxid, type Zxid } from "@vivarium/core/protocol";
+import { pathPattern } from "@vivarium/test-support";
 import { DataDirectories, type StorageConfig, writeSnapshot } from "./index.ts";
 import {
   contentOf,
@@ -181,11 +182,14 @@ test("with a separate dataLogDir, logs among the snapshots and snapshots among t
   const env = createTestEnvironment();
   await putLog(env, 1);
   const options = { disk: env.disk, dataDir: DATA_DIR, dataLogDir: "/logs", autoCreate: true, holder: "us" };
-  await assert.rejects(env.settle(DataDirectories.open(options)), /log\.1: a log file outside \/logs/);
+  await assert.rejects(env.settle(DataDirectories.open(options)), pathPattern(/log\.1: a log file outside \/logs/));
   const other = { ...options, dataDir: "/logs", dataLogDir: DATA_DIR };
   await env.settle((await env.settle(DataDirectories.open(other))).release());
   await putSnapshot(env, 3);
-  await assert.rejects(env.settle(DataDirectories.open(other)), /snapshot\.3: a snapshot file outside \/logs/);
+  await assert.rejects(
+    env.settle(DataDirectories.open(other)),
+    pathPattern(/snapshot\.3: a snapshot file outside \/logs/),
+  );
 });
 
 test("the parents of new directories are synced, also if an earlier attempt was killed at any disk operation", async () => {

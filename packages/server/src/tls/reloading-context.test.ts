@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, renameSync, symlinkSync, writeFileSync } from "
 import { join } from "node:path";
 import { test } from "node:test";
 import { type Clock, collectLogs, NodeClock } from "@vivarium/core/runtime";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, needsPosix } from "@vivarium/test-support";
 import { ReloadingContext } from "./reloading-context.ts";
 import { type IssuedCertificate, issue } from "./testing/certificates.ts";
 import { configOf } from "./testing/secure-port.ts";
@@ -46,28 +46,32 @@ function pollingClock(): { clock: Clock; poll: () => Promise<void> } {
   return { clock, poll };
 }
 
-test("a certificate and a separate key are reloaded from a Kubernetes Secret volume", async () => {
-  const volume = join(root, "rotated");
-  writeSecret(volume, issue("first"));
-  const { clock, poll } = pollingClock();
-  const files = filesFor(join(volume, "tls.crt"), join(volume, "tls.key"));
-  const context = await ReloadingContext.open({ files, reload: true, clock, logger: collectLogs().logger });
-  assert.equal(context.tls.certificate.subject, "CN=first");
+test(
+  "a certificate and a separate key are reloaded from a Kubernetes Secret volume",
+  needsPosix("a rename that replaces a link to a directory"),
+  async () => {
+    const volume = join(root, "rotated");
+    writeSecret(volume, issue("first"));
+    const { clock, poll } = pollingClock();
+    const files = filesFor(join(volume, "tls.crt"), join(volume, "tls.key"));
+    const context = await ReloadingContext.open({ files, reload: true, clock, logger: collectLogs().logger });
+    assert.equal(context.tls.certificate.subject, "CN=first");
 
-  writeSecret(volume, issue("second"));
-  await poll();
-  assert.equal(context.tls.certificate.subject, "CN=second");
+    writeSecret(volume, issue("second"));
+    await poll();
+    assert.equal(context.tls.certificate.subject, "CN=second");
 
-  const third = issue("third");
-  writeSecret(volume, third, issue("other").key);
-  await poll();
-  assert.equal(context.tls.certificate.subject, "CN=second", "a certificate without its key is not used");
+    const third = issue("third");
+    writeSecret(volume, third, issue("other").key);
+    await poll();
+    assert.equal(context.tls.certificate.subject, "CN=second", "a certificate without its key is not used");
 
-  writeFileSync(join(volume, "tls.key"), third.key.export({ format: "pem", type: "pkcs8" }));
-  await poll();
-  assert.equal(context.tls.certificate.subject, "CN=third", "a change of the key alone is noticed");
-  context.close();
-});
+    writeFileSync(join(volume, "tls.key"), third.key.export({ format: "pem", type: "pkcs8" }));
+    await poll();
+    assert.equal(context.tls.certificate.subject, "CN=third", "a change of the key alone is noticed");
+    context.close();
+  },
+);
 
 for (const [location, keyPath, error] of [
   ["ca.pem", "missing.key", /keyStore\.keyPath.*missing\.key cannot be used/],

@@ -7,6 +7,7 @@ import { PassThrough, Writable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { LOCK_FILE } from "@vivarium/core/runtime";
 import { createTempDirectory } from "@vivarium/test-support";
 import { extract } from "tar-stream";
 import { cliCommand } from "../../testing/cli-command.ts";
@@ -20,6 +21,10 @@ const apacheDataDir = fileURLToPath(
 );
 const scratch = createTempDirectory();
 const scratchPath = (name: string) => join(scratch, name);
+
+/** Lists the backups in a folder, oldest first. On macOS, the lock file stays there after a backup. */
+const backupsIn = async (name: string) =>
+  (await readdir(scratchPath(name))).filter((entry) => entry !== LOCK_FILE).sort();
 
 async function run(command: "backup" | "restore", ...args: string[]) {
   const terminal = new FakeTerminal();
@@ -83,7 +88,7 @@ test("--keep limits the backups in a folder, and --to - writes a tar archive to 
       0,
     );
   }
-  assert.equal((await readdir(scratchPath("all"))).length, 2);
+  assert.equal((await backupsIn("all")).length, 2);
   assert.match((await run("backup", "list", scratchPath("all"))).out, /0x20 to 0x27/);
 
   const { written, code } = await run("backup", apacheDataDir, "--to", "-");
@@ -100,7 +105,7 @@ test("--keep limits the backups in a folder, and --to - writes a tar archive to 
 
 test("a damaged backup does not prevent restoring another one", async () => {
   for (let i = 0; i < 2; i++) await run("backup", apacheDataDir, "--to", scratchPath("two"), "--full");
-  const [, newest = ""] = (await readdir(scratchPath("two"))).sort();
+  const [, newest = ""] = await backupsIn("two");
   await writeFile(join(scratchPath("two"), newest, "backup.json"), "{");
   const verified = await run("backup", "verify", scratchPath("two"));
   assert.deepEqual([verified.code, verified.out.split("\n").length], [1, 2]);
@@ -148,7 +153,7 @@ test("verify has three outcomes, and a fresh backup of a long-stopped server is 
 test("backup purge applies --keep without a server, and restore --backup selects one backup", async () => {
   for (let i = 0; i < 3; i++) await run("backup", apacheDataDir, "--to", scratchPath("three"), "--full");
   assert.equal((await run("backup", "purge", scratchPath("three"), "--keep", "2")).code, 0);
-  const [older = "", ...others] = (await readdir(scratchPath("three"))).sort();
+  const [older = "", ...others] = await backupsIn("three");
   assert.equal(others.length, 1);
   const restore = (name: string) =>
     run("restore", scratchPath("three"), "--to", scratchPath("chosen"), "--backup", name);

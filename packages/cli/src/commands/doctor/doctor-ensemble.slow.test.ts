@@ -12,7 +12,7 @@ import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol"
 import { NodeClock, NodeNetwork, silentLogger } from "@vivarium/core/runtime";
 import { Mutex } from "@vivarium/recipes";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, withForwardSlashes } from "@vivarium/test-support";
 import { LoadSession } from "../../load-generator/index.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
@@ -59,7 +59,10 @@ async function createServerStarter(t: TestContext) {
     await mkdir(dataDir, { recursive: true });
     await writeFile(join(dataDir, "myid"), String(id));
     const file = join(dataDir, "zoo.cfg");
-    await writeFile(file, [`dataDir=${dataDir}`, SETTINGS + extraSettings, ...serverLines].join("\n"));
+    await writeFile(
+      file,
+      [`dataDir=${withForwardSlashes(dataDir)}`, SETTINGS + extraSettings, ...serverLines].join("\n"),
+    );
     const server = await startServer({
       config: (await loadConfig({ file })).config,
       logger: silentLogger,

@@ -8,7 +8,7 @@ import { buffer, number, ustring } from "@vivarium/core/jute";
 import { OPEN_ACL_UNSAFE, type SnapshotSource, StatPersisted } from "@vivarium/core/protocol";
 import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { Compression, writeSnapshot } from "@vivarium/server/internal/storage";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, withForwardSlashes } from "@vivarium/test-support";
 import { run } from "../../run.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
@@ -118,7 +118,10 @@ test("configuration files are checked individually and compared with each other"
     await writeFile(join(dataDir, "myid"), name.slice(-1));
     const file = join(folder, `${name}.cfg`);
     // Nothing listens on port 1.
-    await writeFile(file, [`dataDir=${dataDir}`, "clientPort=1", "autopurge.purgeInterval=1", ...lines].join("\n"));
+    await writeFile(
+      file,
+      [`dataDir=${withForwardSlashes(dataDir)}`, "clientPort=1", "autopurge.purgeInterval=1", ...lines].join("\n"),
+    );
     return file;
   };
   const members = ["server.1=a:1:2", "server.2=b:1:2", "server.3=c:1:2", "initLimit=10", "syncLimit=5"];

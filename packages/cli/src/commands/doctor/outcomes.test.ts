@@ -9,7 +9,7 @@ import { connect, digestACL } from "@vivarium/client";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
 import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storage";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, needsSymlinks, type SkipOptions, withForwardSlashes } from "@vivarium/test-support";
 import { ExitCode } from "../../exit-code.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
@@ -45,6 +45,7 @@ interface Case {
   readonly about: string;
   /** A directory that Apache wrote. Default: "rolled". */
   readonly sample?: string;
+  readonly options?: SkipOptions;
   inject?(path: (name: string) => string): Promise<void>;
   readonly doctor: readonly string[];
   readonly snapshots: ExitCode;
@@ -104,6 +105,7 @@ const cases: readonly Case[] = [
   },
   {
     about: "a snapshot that cannot be opened",
+    options: needsSymlinks(),
     inject: async (path) => {
       await rm(path("snapshot.1f"));
       await symlink("snapshot.1f", path("snapshot.1f"));
@@ -113,6 +115,7 @@ const cases: readonly Case[] = [
   },
   {
     about: "a session secret that cannot be opened",
+    options: needsSymlinks(),
     inject: (path) => symlink("sessionSecret", path("sessionSecret")),
     doctor: ["unchecked"],
     snapshots: HEALTHY,
@@ -153,8 +156,8 @@ const cases: readonly Case[] = [
   },
 ];
 
-for (const { about, sample = "rolled", inject, ...expected } of cases) {
-  test(`doctor and the verify commands report the expected outcome for ${about}`, async () => {
+for (const { about, sample = "rolled", options = {}, inject, ...expected } of cases) {
+  test(`doctor and the verify commands report the expected outcome for ${about}`, options, async () => {
     const data = createTempDirectory();
     await cp(new URL(`../../../../server/src/storage/testdata/apache-3.9.5/${sample}`, import.meta.url), data, {
       recursive: true,
@@ -169,7 +172,7 @@ for (const { about, sample = "rolled", inject, ...expected } of cases) {
 test("a separate log directory is not mistaken for lost logs, but its loss is detected", async () => {
   const folder = createTempDirectory();
   const [file, data, logs] = ["zoo.cfg", "data", "logs"].map((name) => join(folder, name)) as [string, string, string];
-  const settings = `dataDir=${data}\ndataLogDir=${logs}\nclientPortAddress=127.0.0.1\nautopurge.purgeInterval=1\npreAllocSize=0\n`;
+  const settings = `dataDir=${withForwardSlashes(data)}\ndataLogDir=${withForwardSlashes(logs)}\nclientPortAddress=127.0.0.1\nautopurge.purgeInterval=1\npreAllocSize=0\n`;
   await writeFile(file, `${settings}clientPort=0`);
   const server = await startServer({ config: (await loadConfig({ file })).config, logger: silentLogger });
   const zk = await connect(`127.0.0.1:${server.address.port}`);

@@ -6,7 +6,7 @@ import { connect } from "@vivarium/client";
 import { silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/startup";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, needsRoot } from "@vivarium/test-support";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { tamperWithLogDigest } from "../../testing/tampered-files.ts";
@@ -113,8 +113,7 @@ for (const [description, inject] of mismatches) {
     assert.match(terminal.printed, /\/n0/);
   });
 
-  const asRoot = { skip: process.getuid?.() !== 0 };
-  test(`with ${description}, a purge by root leaves every file to the server's user`, asRoot, async () => {
+  test(`with ${description}, a purge by root leaves every file to the server's user`, needsRoot(), async () => {
     const { server, dataDir, path, snapshots } = await startWithSnapshots();
     await server.stop();
     await inject(path);

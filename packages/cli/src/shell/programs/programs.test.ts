@@ -66,23 +66,27 @@ test("a missing program is reported with exit code 127", async () => {
   assert.match(err, /Cannot run no-such-program/);
 });
 
-test("edit saves the data without the editor's trailing newline", async () => {
-  const editor = join(folder, "editor.cjs");
-  await writeFile(editor, `const fs = require("fs"); fs.appendFileSync(process.argv[2], " and more\\n");`);
-  const before = process.env["VISUAL"];
-  process.env["VISUAL"] = `node ${editor}`;
-  const { out } = await runShellScript(server, [
-    "create /text old",
-    "edit /text",
-    "get /text",
-    "create -b /binary wP8=",
-    "edit /binary",
-    "get -b /binary",
-  ]);
-  if (before === undefined) delete process.env["VISUAL"];
-  else process.env["VISUAL"] = before;
-  assert.equal(out, `old and more\n${Buffer.from([0xc0, 0xff, ...Buffer.from(" and more")]).toString("base64")}\n`);
-});
+for (const [name, newline] of Object.entries({ LF: "\n", CRLF: "\r\n" })) {
+  test(`edit runs an editor whose path is quoted, and saves the data without its trailing ${name}`, async (t) => {
+    const editor = join(folder, "my editor.cjs");
+    await writeFile(editor, `require("fs").appendFileSync(process.argv[2], ${JSON.stringify(` and more${newline}`)});`);
+    const before = process.env["VISUAL"];
+    process.env["VISUAL"] = `"${process.execPath}" "${editor}"`;
+    t.after(() => {
+      if (before === undefined) delete process.env["VISUAL"];
+      else process.env["VISUAL"] = before;
+    });
+    const { out } = await runShellScript(server, [
+      `create /text-${name} old`,
+      `edit /text-${name}`,
+      `get /text-${name}`,
+      `create -b /binary-${name} wP8=`,
+      `edit /binary-${name}`,
+      `get -b /binary-${name}`,
+    ]);
+    assert.equal(out, `old and more\n${Buffer.from([0xc0, 0xff, ...Buffer.from(" and more")]).toString("base64")}\n`);
+  });
+}
 
 test("chkzk passes for a healthy server and fails for an unreachable one", async () => {
   assert.deepEqual(await run("chkzk"), { code: 0, out: "passed\n", err: "" });

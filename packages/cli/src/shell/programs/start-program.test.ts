@@ -3,11 +3,11 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { test } from "node:test";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, needsPosix } from "@vivarium/test-support";
 
-const skip = process.platform === "win32" && "replaces cmd.exe and taskkill with shell scripts";
+const options = needsPosix("sh, for the scripts that replace cmd.exe and taskkill");
 
-test("on Windows, a program runs through cmd.exe and is killed with its descendants", { skip }, () => {
+test("on Windows, a program runs through cmd.exe and is killed with its descendants", options, () => {
   const cwd = createTempDirectory();
   for (const name of ["cmd.exe", "taskkill"])
     writeFileSync(join(cwd, name), `#!/bin/sh\necho "$@" >${name}.args\n`, { mode: 0o755 });

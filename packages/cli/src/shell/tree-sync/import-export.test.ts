@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { open, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, needsPosix, withForwardSlashes } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { entriesOf, parseTreeFile, writeEntries } from "@vivarium/tree-sync";
 import fc from "fast-check";
@@ -150,7 +150,7 @@ test("cp, mirror and mv copy complete subtrees, including to files and other ens
     "diff /app /twin",
     "mv /twin /moved",
     "diff /app /moved",
-    `cp /app file://${file}`,
+    `cp /app file:///${withForwardSlashes(file)}`,
     "stat /twin",
     "cp -R /app /app/inside",
   ]);
@@ -333,16 +333,20 @@ test("cp -o of one node needs no access to the destination's children", async ()
 });
 
 for (const [at, line] of ["export /app/a -f ", "cp -o /app/a file://", "cp /app/a json://"].entries()) {
-  test(`${line}FILE follows a link, and does not truncate the old file`, async (t) => {
-    const [file, link] = [join(folder, `old-${at}.json`), join(folder, `link-${at}.json`)];
-    await writeFile(file, "{}");
-    await symlink(file, link);
-    const old = await open(file);
-    t.after(() => old.close());
-    await runShellScript(server, [line + (line.includes("json:") ? link.replaceAll("/", "!") : link)]);
-    assert.match(await readFile(file, "utf8"), /hello/);
-    assert.equal(await old.readFile("utf8"), "{}");
-  });
+  test(
+    `${line}FILE follows a link, and does not truncate the old file`,
+    needsPosix("a rename that replaces an open file"),
+    async (t) => {
+      const [file, link] = [join(folder, `old-${at}.json`), join(folder, `link-${at}.json`)];
+      await writeFile(file, "{}");
+      await symlink(file, link);
+      const old = await open(file);
+      t.after(() => old.close());
+      await runShellScript(server, [line + (line.includes("json:") ? link.replaceAll("/", "!") : link)]);
+      assert.match(await readFile(file, "utf8"), /hello/);
+      assert.equal(await old.readFile("utf8"), "{}");
+    },
+  );
 }
 
 for (const [at, { login, acl, temporary }] of [

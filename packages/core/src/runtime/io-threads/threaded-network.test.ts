@@ -3,9 +3,9 @@ import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import net from "node:net";
-import { platform } from "node:process";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
+import { needsLinux } from "@vivarium/test-support";
 import {
   type Connection,
   canSharePort,
@@ -337,11 +337,12 @@ test("a thread keeps the process alive only while it has a listener or a connect
   assert.equal(stdout, "closed\n");
 });
 
-test("a connection that would use a spare descriptor is reported to onError", {
-  skip: platform !== "linux",
-}, async () => {
-  // The limit is 256, so descriptors from 192 on are spare.
-  const script = `
+test(
+  "a connection that would use a spare descriptor is reported to onError",
+  needsLinux("/proc, for the descriptor limit"),
+  async () => {
+    // The limit is 256, so descriptors from 192 on are spare.
+    const script = `
     import { openSync } from "node:fs";
     ${START_NETWORK}
     const report = (outcome) => process.stdout.write(outcome, () => process.exit());
@@ -349,7 +350,8 @@ test("a connection that would use a spare descriptor is reported to onError", {
     const { port } = await network.listen(options, () => report("accepted"));
     while (openSync("/dev/null") < 200);
     network.connect({ host: "${host}", port });`;
-  const command = 'ulimit -n 256 && exec "$0" --input-type=module -e "$1"';
-  const { stdout } = await promisify(execFile)("sh", ["-c", command, process.execPath, script]);
-  assert.match(stdout, /few file descriptors left/);
-});
+    const command = 'ulimit -n 256 && exec "$0" --input-type=module -e "$1"';
+    const { stdout } = await promisify(execFile)("sh", ["-c", command, process.execPath, script]);
+    assert.match(stdout, /few file descriptors left/);
+  },
+);
