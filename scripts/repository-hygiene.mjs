@@ -98,6 +98,12 @@ const rules = [
     badExample: ["packages/server/src/tree/a.test.ts", 'test.only("a", () => {});'],
   },
   {
+    message: "a unit test that is not portable: use the helpers in docs/internals/testing.md#portable-tests",
+    files: (path) => packageSource(path) && /(?<!\.slow)\.test\.ts$/.test(path),
+    find: lines(/\btmpdir\(\)|\bskip(:| =) (process\.)?platform\b|\bdata(Log)?Dir=\$\{(\w+\}|join\()/),
+    badExample: ["packages/server/src/tree/a.test.ts", 'const directory = mkdtempSync(join(tmpdir(), "a-"));'],
+  },
+  {
     message: "a side-effect import, which the compiler does not check",
     files: packageSource,
     find: lines(/^import ["']/),
