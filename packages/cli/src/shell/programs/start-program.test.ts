@@ -7,23 +7,32 @@ import { createTempDirectory, needsPosix } from "@vivarium/test-support";
 
 const options = needsPosix("sh, for the scripts that replace cmd.exe and taskkill");
 
-test("on Windows, a program runs through cmd.exe and is killed with its descendants", options, () => {
+/** Starts and kills a program as on Windows, with these shell commands in place of cmd.exe and taskkill. */
+function startAndKill(scripts: { "cmd.exe": string; taskkill: string }) {
   const cwd = createTempDirectory();
-  for (const name of ["cmd.exe", "taskkill"])
-    writeFileSync(join(cwd, name), `#!/bin/sh\necho "$@" >${name}.args\n`, { mode: 0o755 });
+  for (const [name, text] of Object.entries(scripts))
+    writeFileSync(join(cwd, name), `#!/bin/sh\necho "$@" >${name}.args\n${text}`, { mode: 0o755 });
   // cross-spawn reads the platform when it is loaded, so this needs its own process.
   const program = `
     await import("node:child_process");
     Object.defineProperty(process, "platform", { value: "win32" });
     const { startProgram } = await import(${JSON.stringify(new URL("./start-program.js", import.meta.url).href)});
-    startProgram("npm", ["run", "a&b"], process.env).kill("SIGTERM");`;
+    const program = startProgram("npm", ["run", "a&b"], process.env);
+    program.child.on("exit", (code, signal) => console.log(String(signal ?? code)));
+    program.kill("SIGTERM");`;
   const env = { PATH: `${cwd}${delimiter}${process.env["PATH"]}`, comspec: join(cwd, "cmd.exe") };
-  const { stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", program], {
-    cwd,
-    env,
-    encoding: "utf8",
-  });
+  const args = ["--input-type=module", "-e", program];
+  const { stdout, stderr } = spawnSync(process.execPath, args, { cwd, env, encoding: "utf8" });
   assert.equal(stderr, "");
-  assert.match(readFileSync(join(cwd, "cmd.exe.args"), "utf8"), /\/c .*npm.*run.*a\^&b/);
-  assert.match(readFileSync(join(cwd, "taskkill.args"), "utf8"), /^\/pid \d+ \/T \/F$/m);
+  return { outcome: stdout.trim(), argumentsOf: (name: string) => readFileSync(join(cwd, `${name}.args`), "utf8") };
+}
+
+test("on Windows, a program runs through cmd.exe and is killed with its descendants", options, () => {
+  const { argumentsOf } = startAndKill({ "cmd.exe": "", taskkill: "" });
+  assert.match(argumentsOf("cmd.exe"), /\/c .*npm.*run.*a\^&b/);
+  assert.match(argumentsOf("taskkill"), /^\/pid \d+ \/T \/F$/m);
+});
+
+test("on Windows, the program itself is killed if taskkill fails", options, () => {
+  assert.equal(startAndKill({ "cmd.exe": "exec sleep 60", taskkill: "exit 1" }).outcome, "SIGTERM");
 });

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
 import crossSpawn from "cross-spawn";
 
 export interface StartedProgram {
@@ -20,7 +20,7 @@ export function startProgram(file: string, args: readonly string[], env: NodeJS.
     kill() {
       if (child.pid === undefined || child.exitCode !== null) return;
       // A .cmd file runs in cmd.exe. Killing only that process would leave the program running without its lock.
-      spawn("taskkill", ["/pid", String(child.pid), "/T", "/F"], { stdio: "ignore" }).on("error", () => child.kill());
+      execFile("taskkill", ["/pid", String(child.pid), "/T", "/F"], (error) => error !== null && child.kill());
     },
   };
 }
