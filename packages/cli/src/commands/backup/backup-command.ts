@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { TlsOptions } from "@vivarium/client";
-import { FileMode } from "@vivarium/core/runtime";
+import { FileMode, LOCK_FILE } from "@vivarium/core/runtime";
 import {
   applyRetention,
   BackupError,
@@ -292,7 +292,8 @@ async function takeToStream(
     const tar = pack();
     const fill = async () => {
       for (const entry of await readdir(directory, { recursive: true, withFileTypes: true })) {
-        if (!entry.isFile()) continue;
+        // On macOS, the lock file stays in the folder.
+        if (!entry.isFile() || entry.name === LOCK_FILE) continue;
         const path = join(entry.parentPath, entry.name);
         const name = path.slice(directory.length + 1).replaceAll("\\", "/");
         await pipeline(
