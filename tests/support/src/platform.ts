@@ -1,11 +1,10 @@
 /** What a test needs to run on Linux, macOS and Windows. See docs/internals/testing.md. */
-import { lstatSync, symlinkSync } from "node:fs";
-import { join, sep } from "node:path";
+import { closeSync, constants, openSync, symlinkSync, writeSync } from "node:fs";
+import { sep } from "node:path";
 import process from "node:process";
-import { createTempDirectory } from "./temp-directory.ts";
 
 /** Options for `test`, with the reason why it is skipped on this system. */
-export interface SkipOptions {
+interface SkipOptions {
   readonly skip: string | false;
 }
 
@@ -32,16 +31,16 @@ export function needsRoot(): SkipOptions {
   return { skip: process.getuid?.() !== 0 && "needs to run as root" };
 }
 
-/** Skips a test unless this process can create a symbolic link. On Windows, that takes a privilege or Developer Mode. */
-export function needsSymlinks(): SkipOptions {
-  if (process.platform !== "win32") return { skip: false };
-  const link = join(createTempDirectory(), "link");
-  try {
-    symlinkSync("target", link);
-    // Wine reports success without creating the link.
-    lstatSync(link);
-    return { skip: false };
-  } catch {
-    return { skip: "needs the permission to create symbolic links" };
+/** libuv's flag for opening a file on Windows without sharing it. */
+const UV_FS_O_EXLOCK = 0x1000_0000;
+
+/** Creates a file that not even root can open: a symbolic link to itself, or on Windows a file that is in use. */
+export function createUnreadableFile(path: string): void {
+  if (process.platform === "win32") {
+    const descriptor = openSync(path, constants.O_CREAT | constants.O_RDWR | UV_FS_O_EXLOCK);
+    writeSync(descriptor, "not empty");
+    process.prependOnceListener("exit", () => closeSync(descriptor));
+  } else {
+    symlinkSync(path, path);
   }
 }

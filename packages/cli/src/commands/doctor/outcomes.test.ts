@@ -2,14 +2,14 @@
 // the same data directories.
 
 import assert from "node:assert/strict";
-import { cp, mkdir, readdir, readFile, rm, symlink, truncate, writeFile } from "node:fs/promises";
+import { cp, mkdir, readdir, readFile, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, digestACL } from "@vivarium/client";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
 import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storage";
-import { createTempDirectory, needsSymlinks, type SkipOptions, withForwardSlashes } from "@vivarium/test-support";
+import { createTempDirectory, createUnreadableFile, withForwardSlashes } from "@vivarium/test-support";
 import { ExitCode } from "../../exit-code.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
@@ -45,7 +45,6 @@ interface Case {
   readonly about: string;
   /** A directory that Apache wrote. Default: "rolled". */
   readonly sample?: string;
-  readonly options?: SkipOptions;
   inject?(path: (name: string) => string): Promise<void>;
   readonly doctor: readonly string[];
   readonly snapshots: ExitCode;
@@ -105,18 +104,16 @@ const cases: readonly Case[] = [
   },
   {
     about: "a snapshot that cannot be opened",
-    options: needsSymlinks(),
     inject: async (path) => {
       await rm(path("snapshot.1f"));
-      await symlink("snapshot.1f", path("snapshot.1f"));
+      createUnreadableFile(path("snapshot.1f"));
     },
     doctor: ["unchecked"],
     snapshots: UNCHECKED,
   },
   {
     about: "a session secret that cannot be opened",
-    options: needsSymlinks(),
-    inject: (path) => symlink("sessionSecret", path("sessionSecret")),
+    inject: async (path) => createUnreadableFile(path("sessionSecret")),
     doctor: ["unchecked"],
     snapshots: HEALTHY,
   },
@@ -156,8 +153,8 @@ const cases: readonly Case[] = [
   },
 ];
 
-for (const { about, sample = "rolled", options = {}, inject, ...expected } of cases) {
-  test(`doctor and the verify commands report the expected outcome for ${about}`, options, async () => {
+for (const { about, sample = "rolled", inject, ...expected } of cases) {
+  test(`doctor and the verify commands report the expected outcome for ${about}`, async () => {
     const data = createTempDirectory();
     await cp(new URL(`../../../../server/src/storage/testdata/apache-3.9.5/${sample}`, import.meta.url), data, {
       recursive: true,

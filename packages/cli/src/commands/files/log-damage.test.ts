@@ -3,7 +3,7 @@
  * durable zxid.
  */
 import assert from "node:assert/strict";
-import { cp, mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Reader, Writer } from "@vivarium/core/jute";
@@ -11,7 +11,7 @@ import { digestFromBigInt, makeZxid, OpCode, readTxn, writeTxn, type Zxid } from
 import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/core/runtime";
 import { Storage } from "@vivarium/server/internal/storage";
 import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, createUnreadableFile } from "@vivarium/test-support";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 
@@ -105,7 +105,7 @@ const both =
 const zeroedSector = zero(LAST_LOG, 1024, 1536);
 const logNextTransaction: Change = (dataDir) =>
   withStorage({ dataDir }, async (storage) => storage.append(createEntry(makeZxid(1, 21), null), makeZxid(1, 21)));
-const unreadableLog: Change = (directory) => mkdir(join(directory, "version-2", "log.200000001"));
+const unreadableLog: Change = async (directory) => createUnreadableFile(join(directory, "version-2", "log.200000001"));
 
 for (const [name, change, args, expected] of [
   ["a gap that a snapshot covers is healthy", remove(), "verify", /^0 .*note: .*snapshot\.a has them/s],
@@ -140,7 +140,7 @@ for (const [name, change, args, expected] of [
     "verify",
     /^5 .*could not check: there is no snapshot/s,
   ],
-  ["a file cannot be read", unreadableLog, "verify", /^5 .*could not check: .*EISDIR/s],
+  ["a file cannot be read", unreadableLog, "verify", /^5 .*could not check: .*(ELOOP|EBUSY)/s],
   ["damage and an unreadable file", both(remove("snapshot.a"), unreadableLog), "verify", /^1 /],
   ["intact records after a torn write are reported", zeroedSector, "dump", /^1 .*intact transactions follow/s],
   ["a gap is reported", remove(), "dump --path /n7", /^1 .*after 0x5 up to 0xa are missing.*not listed/s],
