@@ -1,7 +1,7 @@
 // cspell:ignore sevrer
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { test } from "node:test";
 import { DirectoryLockedError } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "@vivarium/server/internal/config";
@@ -89,7 +89,7 @@ test("the banner shows the address, the data directory and how to connect", asyn
   const { terminal, configs, done } = command(["server", "--data-dir", "/some/data"]);
   assert.equal(await done, 0);
   assert.equal(configs[0]?.dataDir, "/some/data");
-  for (const text of ["Vivarium 1.2.3", "127.0.0.1:2181", "/some/data", "zkCli.sh -server 127.0.0.1:2181"]) {
+  for (const text of ["Vivarium 1.2.3", "127.0.0.1:2181", resolve("/some/data"), "zkCli.sh -server 127.0.0.1:2181"]) {
     assert.ok(terminal.printed.includes(text), text);
   }
   assert.doesNotMatch(terminal.printed, /npx|Ctrl-C/, "the output is not a terminal");
@@ -128,7 +128,7 @@ test("each startup failure has its exit code and a one-line message without a st
   const denied = withCode("mkdir failed", { code: "EACCES" });
   const cases: readonly [unknown, number, RegExp][] = [
     [withCode("", { code: "EADDRINUSE", address: "127.0.0.1", port: 2181 }), 1, /port 2181 of 127\.0\.0\.1 is in use/],
-    [withCode("", { code: "EACCES", syscall: "listen", port: 80 }), 1, /may not listen on port 80/],
+    [withCode("", { code: "EACCES", syscall: "listen", port: 80 }), 1, /port 80 of all interfaces.*another port/],
     [withCode("", { code: "EADDRNOTAVAIL", address: "1.2.3.4" }), 1, /no address 1\.2\.3\.4/],
     [
       withCode("getaddrinfo ENOTFOUND nowhere", { code: "ENOTFOUND" }),

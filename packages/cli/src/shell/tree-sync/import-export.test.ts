@@ -137,8 +137,9 @@ test("an invalid file is rejected with the location of the error", async () => {
   }
 });
 
-test("cp, mirror and mv copy complete subtrees, including to files and other ensembles", async () => {
+test("cp, mirror and mv copy complete subtrees, including to files and other ensembles", async (t) => {
   const other = await TestServer.start();
+  t.after(() => other.stop());
   const file = join(folder, "copy.yaml");
   const remote = `zk://${other.connectString}/far/app`;
   const { out, err } = await runShellScript(server, [
@@ -157,7 +158,6 @@ test("cp, mirror and mv copy complete subtrees, including to files and other ens
   assert.equal(out.match(/Branches are equal\./g)?.length, 3, out);
   assert.match(err, /Node does not exist: \/twin[\s\S]*copied into itself/);
   assert.equal(await readFile(file, "utf8"), "top");
-  await other.stop();
 });
 
 test("mirroring into part of a tree file leaves the rest of the file unchanged", async () => {
