@@ -143,7 +143,7 @@ test("data of another ensemble is refused and leaves no files behind", async () 
   await assert.rejects(backUp(disk, { from: "/theirs" }), /none of the oldest nodes is the same/);
   await unrelated.create(3);
   for (const isFull of [false, true]) {
-    await assert.rejects(backUp(disk, { from: "/theirs", isFull }), /another ensemble than \/theirs/);
+    await assert.rejects(backUp(disk, { from: "/theirs", isFull }), pathPattern(/another ensemble than \/theirs/));
   }
   assert.equal((await backupsOf(disk)).length, 1);
   assert.equal((await disk.readDirectory("/backups")).length, 1);

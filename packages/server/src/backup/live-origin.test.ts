@@ -15,10 +15,11 @@ for (const [outcome, concurrentWrites] of [
     const source = await SmallServer.start(disk);
     await source.create(5);
     source.tree.nodes.treeDigest.add(1);
-    const { path } = (await source.storage.takeSnapshot(source.tree.snapshotSource())) ?? assert.fail();
+    await source.storage.takeSnapshot(source.tree.snapshotSource());
+    const snapshot = disk.contents().get(`/data/version-2/snapshot.${source.zxid.toString(16)}`) ?? assert.fail();
     const apache = createServer(({ url = "" }, response) => {
       response.setHeader("last_zxid", source.zxid - concurrentWrites);
-      response.end(url.includes("snapshot") ? disk.contents().get(path) : '{"error":"Unknown command"}');
+      response.end(url.includes("snapshot") ? snapshot : '{"error":"Unknown command"}');
     }).listen(0, "127.0.0.1");
     t.after(() => apache.close());
     await once(apache, "listening");

@@ -6,6 +6,7 @@ import { connect } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { encodeElectionGreeting, QuorumPacketType } from "@vivarium/core/protocol";
 import { collectLogs, LogThrottle, VirtualClock } from "@vivarium/core/runtime";
+import { withForwardSlashes } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
 import { createEnvironment } from "../service/index.ts";
 import { openHandshakes } from "../tls/index.ts";
@@ -47,7 +48,9 @@ const firstBytes = {
 };
 
 async function openPort(t: TestContext, port: keyof typeof firstBytes, settings: Record<string, string> = {}) {
-  const lines = Object.entries({ ...SETTINGS, ...settings }).map(([name, value]) => `${name}=${value}`);
+  const lines = Object.entries({ ...SETTINGS, ...settings }).map(
+    ([name, value]) => `${name}=${withForwardSlashes(value)}`,
+  );
   const { config } = parseConfig({ file: "/conf/zoo.cfg", text: lines.join("\n"), myid: { file: "myid", text: "1" } });
   const { logger } = collectLogs();
   const environment = createEnvironment();

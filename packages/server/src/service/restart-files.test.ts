@@ -1,5 +1,6 @@
 /** What the starts of a standalone server do to its snapshots and logs. */
 import assert from "node:assert/strict";
+import { basename } from "node:path";
 import { test } from "node:test";
 import { create, exists } from "@vivarium/test-support";
 import { listLogs, listSnapshots } from "../storage/index.ts";
@@ -37,7 +38,7 @@ test("after many restarts, the newest three logs reach back to the newest snapsh
 test("a server purges before its first write, so it starts on a full disk", async () => {
   const bed = await afterRestarts();
   const snapshots = await bed.clock.runUntil(listSnapshots(bed.disk, VERSION_2));
-  const isFull = () => bed.disk.contents().has(snapshots.at(-1)?.path ?? "");
+  const isFull = () => bed.disk.contents().has(`${VERSION_2}/${basename(snapshots.at(-1)?.path ?? "")}`);
   bed.disk.fault = (operation) => (operation === "write" && isFull() ? "ENOSPC" : null);
   bed.settings = { "autopurge.purgeInterval": 1 };
   await bed.start();
