@@ -1,6 +1,5 @@
 /** What a test needs to run on Linux, macOS and Windows. See docs/internals/testing.md. */
 import { closeSync, constants, openSync, symlinkSync, writeSync } from "node:fs";
-import { sep } from "node:path";
 import process from "node:process";
 
 /** Options for `test`, with the reason why it is skipped on this system. */
@@ -8,8 +7,8 @@ interface SkipOptions {
   readonly skip: string | false;
 }
 
-/** Returns a path in the form for a zoo.cfg or another properties file, where a backslash is an escape character. */
-export const withForwardSlashes = (path: string): string => path.replaceAll(sep, "/");
+/** Escapes a path for a zoo.cfg or another properties file, where a backslash is an escape character. */
+export const escapeBackslashes = (path: string): string => path.replaceAll("\\", "\\\\");
 
 /** Makes each slash in a pattern also match a backslash or a drive such as `C:\`, for messages that name a file. */
 export function pathPattern({ source, flags }: RegExp): RegExp {

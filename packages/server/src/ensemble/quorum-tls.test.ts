@@ -6,7 +6,7 @@ import { connect } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { encodeElectionGreeting, QuorumPacketType } from "@vivarium/core/protocol";
 import { collectLogs, LogThrottle, VirtualClock } from "@vivarium/core/runtime";
-import { withForwardSlashes } from "@vivarium/test-support";
+import { escapeBackslashes } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
 import { createEnvironment } from "../service/index.ts";
 import { openHandshakes } from "../tls/index.ts";
@@ -49,7 +49,7 @@ const firstBytes = {
 
 async function openPort(t: TestContext, port: keyof typeof firstBytes, settings: Record<string, string> = {}) {
   const lines = Object.entries({ ...SETTINGS, ...settings }).map(
-    ([name, value]) => `${name}=${withForwardSlashes(value)}`,
+    ([name, value]) => `${name}=${escapeBackslashes(value)}`,
   );
   const { config } = parseConfig({ file: "/conf/zoo.cfg", text: lines.join("\n"), myid: { file: "myid", text: "1" } });
   const { logger } = collectLogs();

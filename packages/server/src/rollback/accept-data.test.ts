@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { basename } from "node:path";
+import { basename, resolve } from "node:path";
 import { describe, test } from "node:test";
 import { zxidEpoch } from "@vivarium/core/protocol";
 import { dataOf, getData, pathPattern, setData } from "@vivarium/test-support";
@@ -207,7 +207,7 @@ for (const directory of [VERSION_2, "/logs/version-2"]) {
     rollBack(member, (_, after) => new Map(only(after, (path) => !path.startsWith(directory) && !isData(path))));
     await ensemble.clock.runUntil(member.disk.removeDirectory(directory));
     await assert.rejects(accept(ensemble, member), {
-      file: directory,
+      file: resolve(directory),
       message: /: it does not exist\. Check .* mounted.* on purpose, create it/,
     });
     assert.equal(await ensemble.clock.runUntil(member.disk.stat(directory)), null);
@@ -215,7 +215,10 @@ for (const directory of [VERSION_2, "/logs/version-2"]) {
     await ensemble.run(LONG_MS);
     await member.kill();
     const before = dataFiles(member);
-    await assert.rejects(accept(ensemble, member), { file: directory, message: /mounted.*vivarium\.watermark/ });
+    await assert.rejects(accept(ensemble, member), {
+      file: resolve(directory),
+      message: /mounted.*vivarium\.watermark/,
+    });
     assert.deepEqual(dataFiles(member), before);
     await member.write(`${directory}/vivarium.watermark`, "");
     assert.equal((await accept(ensemble, member)).outcome, "accepted");

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { withForwardSlashes } from "../platform.ts";
+import { escapeBackslashes } from "../platform.ts";
 import { createTempDirectory } from "../temp-directory.ts";
 import { fourLetterWord } from "./four-letter-word.ts";
 import { freePorts } from "./free-ports.ts";
@@ -137,10 +137,7 @@ export class ProcessEnsemble {
     const { configFile, dataDir } = this.member(id);
     mkdirSync(dataDir, { recursive: true });
     writeFileSync(join(dataDir, "myid"), `${id}\n`);
-    writeFileSync(
-      configFile,
-      `${[...this.#settings, `dataDir=${withForwardSlashes(dataDir)}`, ...lines].join("\n")}\n`,
-    );
+    writeFileSync(configFile, `${[...this.#settings, `dataDir=${escapeBackslashes(dataDir)}`, ...lines].join("\n")}\n`);
   }
 
   /** Starts a member's process, without waiting for it. */

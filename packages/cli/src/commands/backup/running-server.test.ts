@@ -10,7 +10,7 @@ import { makeZxid } from "@vivarium/core/protocol";
 import { NodeClock, silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/startup";
-import { createTempDirectory, withForwardSlashes } from "@vivarium/test-support";
+import { createTempDirectory, escapeBackslashes } from "@vivarium/test-support";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { restoreSingleMember } from "./restore-command.ts";
@@ -253,7 +253,7 @@ test("log undo and restore --subtree refuse a chroot", async (t) => {
 test("a variable of another image does not prevent a backup", async (t) => {
   const { dataDir, folder } = await start(t);
   const file = `${folder}.cfg`;
-  await writeFile(file, `dataDir=${withForwardSlashes(dataDir)}\nclientPort=2181\n`);
+  await writeFile(file, `dataDir=${escapeBackslashes(dataDir)}\nclientPort=2181\n`);
   process.env["ZOOKEEPER_SSL_TRUSTSTORE_LOCATION"] = "/etc/kafka/truststore.jks";
   t.after(() => delete process.env["ZOOKEEPER_SSL_TRUSTSTORE_LOCATION"]);
   const { code, err } = await run(backupCommand, file, "--to", folder);

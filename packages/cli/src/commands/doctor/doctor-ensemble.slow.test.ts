@@ -12,7 +12,7 @@ import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol"
 import { NodeClock, NodeNetwork, silentLogger } from "@vivarium/core/runtime";
 import { Mutex } from "@vivarium/recipes";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
-import { createTempDirectory, withForwardSlashes } from "@vivarium/test-support";
+import { createTempDirectory, escapeBackslashes } from "@vivarium/test-support";
 import { LoadSession } from "../../load-generator/index.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
@@ -61,7 +61,7 @@ async function createServerStarter(t: TestContext) {
     const file = join(dataDir, "zoo.cfg");
     await writeFile(
       file,
-      [`dataDir=${withForwardSlashes(dataDir)}`, SETTINGS + extraSettings, ...serverLines].join("\n"),
+      [`dataDir=${escapeBackslashes(dataDir)}`, SETTINGS + extraSettings, ...serverLines].join("\n"),
     );
     const server = await startServer({
       config: (await loadConfig({ file })).config,

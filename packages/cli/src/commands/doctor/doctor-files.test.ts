@@ -8,7 +8,7 @@ import { buffer, number, ustring } from "@vivarium/core/jute";
 import { OPEN_ACL_UNSAFE, type SnapshotSource, StatPersisted } from "@vivarium/core/protocol";
 import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { Compression, writeSnapshot } from "@vivarium/server/internal/storage";
-import { createTempDirectory, withForwardSlashes } from "@vivarium/test-support";
+import { createTempDirectory, escapeBackslashes } from "@vivarium/test-support";
 import { run } from "../../run.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
@@ -120,7 +120,7 @@ test("configuration files are checked individually and compared with each other"
     // Nothing listens on port 1.
     await writeFile(
       file,
-      [`dataDir=${withForwardSlashes(dataDir)}`, "clientPort=1", "autopurge.purgeInterval=1", ...lines].join("\n"),
+      [`dataDir=${escapeBackslashes(dataDir)}`, "clientPort=1", "autopurge.purgeInterval=1", ...lines].join("\n"),
     );
     return file;
   };

@@ -9,7 +9,7 @@ import { connect, digestACL } from "@vivarium/client";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
 import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storage";
-import { createTempDirectory, createUnreadableFile, withForwardSlashes } from "@vivarium/test-support";
+import { createTempDirectory, createUnreadableFile, escapeBackslashes } from "@vivarium/test-support";
 import { ExitCode } from "../../exit-code.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
@@ -169,7 +169,7 @@ for (const { about, sample = "rolled", inject, ...expected } of cases) {
 test("a separate log directory is not mistaken for lost logs, but its loss is detected", async () => {
   const folder = createTempDirectory();
   const [file, data, logs] = ["zoo.cfg", "data", "logs"].map((name) => join(folder, name)) as [string, string, string];
-  const settings = `dataDir=${withForwardSlashes(data)}\ndataLogDir=${withForwardSlashes(logs)}\nclientPortAddress=127.0.0.1\nautopurge.purgeInterval=1\npreAllocSize=0\n`;
+  const settings = `dataDir=${escapeBackslashes(data)}\ndataLogDir=${escapeBackslashes(logs)}\nclientPortAddress=127.0.0.1\nautopurge.purgeInterval=1\npreAllocSize=0\n`;
   await writeFile(file, `${settings}clientPort=0`);
   const server = await startServer({ config: (await loadConfig({ file })).config, logger: silentLogger });
   const zk = await connect(`127.0.0.1:${server.address.port}`);

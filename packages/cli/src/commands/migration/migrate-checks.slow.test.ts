@@ -11,7 +11,7 @@ import { connect } from "@vivarium/client";
 import { silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/startup";
-import { withForwardSlashes } from "@vivarium/test-support";
+import { escapeBackslashes } from "@vivarium/test-support";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import type { Diagnosis } from "../doctor/finding.ts";
@@ -79,7 +79,7 @@ async function start(t: TestContext) {
     await zk.setData("/zookeeper/config", `${[...servers, ...groups].join("")}version=0`);
     await writeFile(
       file,
-      `dataDir=${withForwardSlashes(dataDir)}\ntickTime=2000\ninitLimit=10\nsyncLimit=5\nsession.passwords=computed\n${servers.join("")}${lines}`,
+      `dataDir=${escapeBackslashes(dataDir)}\ntickTime=2000\ninitLimit=10\nsyncLimit=5\nsession.passwords=computed\n${servers.join("")}${lines}`,
     );
   };
   return { dataDir, file, hosts, zk, arrange };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { collectLogs, type LogRecord } from "@vivarium/core/runtime";
-import { createTempDirectory, withForwardSlashes } from "@vivarium/test-support";
+import { createTempDirectory, escapeBackslashes } from "@vivarium/test-support";
 import { parseConfig } from "../../config/index.ts";
 import type { RunningServer } from "../../service/index.ts";
 import { startServer } from "../../startup/index.ts";
@@ -44,7 +44,7 @@ export async function startAdminFixture(
     myid: { file: "myid", text: "1" },
     jaas: "java.security.auth.login.config" in settings ? JAAS : undefined,
     text: Object.entries(allSettings)
-      .map(([name, value]) => `${name}=${withForwardSlashes(value)}\n`)
+      .map(([name, value]) => `${name}=${escapeBackslashes(value)}\n`)
       .join(""),
   });
   const { logger, records } = collectLogs();

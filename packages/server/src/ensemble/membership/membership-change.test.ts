@@ -6,17 +6,7 @@ import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { test } from "node:test";
 import type { ReconfigRequest } from "@vivarium/core/protocol";
-import {
-  auth,
-  create,
-  dataOf,
-  exists,
-  getData,
-  type RawClient,
-  reconfig,
-  setData,
-  withForwardSlashes,
-} from "@vivarium/test-support";
+import { auth, create, dataOf, exists, getData, type RawClient, reconfig, setData } from "@vivarium/test-support";
 import { Ensemble } from "../testing/ensemble.ts";
 import { CLIENT_PORT, ELECTION_PORT, hostOf, type Member, QUORUM_PORT, ZOO_CFG } from "../testing/member.ts";
 
@@ -55,7 +45,7 @@ async function assertVoters(
     assert.deepEqual(votersIn(text), voters);
     assert.match(
       (await member.read(ZOO_CFG)) ?? "",
-      new RegExp(`^dynamicConfigFile=${withForwardSlashes(resolve(ZOO_CFG))}\\.dynamic\\.${version}$`, "m"),
+      new RegExp(`^dynamicConfigFile=${resolve(ZOO_CFG).replaceAll("\\", "/")}\\.dynamic\\.${version}$`, "m"),
     );
     assert.deepEqual(votersIn((await member.read(`${ZOO_CFG}.dynamic.${version}`)) ?? ""), voters);
     assert.equal(await member.read(`${ZOO_CFG}.dynamic.next`), null);
