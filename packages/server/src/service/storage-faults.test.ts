@@ -32,7 +32,7 @@ interface Fault {
   settings?: Settings;
 }
 
-const LOG = /^\/data\/version-2\/log\./;
+const LOG = pathPattern(/^\/data\/version-2\/log\./);
 
 const faults: Fault[] = [
   { name: "the disk is full", operation: "write", path: LOG, code: "ENOSPC", file: LOG, advice: /Free some space/ },
