@@ -1,5 +1,6 @@
 /** Tests Storage as the server uses it: scheduled snapshots, purging, truncation, epochs and failures. */
 import assert from "node:assert/strict";
+import { basename, resolve } from "node:path";
 import { test } from "node:test";
 import { EpochFiles, findCommonPoint } from "./index.ts";
 import { changeFile } from "./testing/data-files.ts";
@@ -58,7 +59,7 @@ test("purge keeps the newest complete snapshots and the logs they need", async (
   await env.settle(putContent(env.disk, newest, content.slice(0, -2)));
   const deleted = await env.settle(server.storage.purge());
   const after = await filesOf(env);
-  assert.deepEqual([...after, ...deleted.map((path) => path.split("/").at(-1))].sort(), before);
+  assert.deepEqual([...after, ...deleted.map((path) => basename(path))].sort(), before);
   const kept = snapshots.slice(0, 4).map((zxid) => `snapshot.${zxid.toString(16)}`);
   assert.deepEqual(after.filter((name) => name.startsWith("snapshot.")).sort(), kept.sort());
   env.disk.kill();
@@ -302,7 +303,7 @@ test("a failed snapshot leaves no file and names it in the error, and the next s
     assert.ok(!(await filesOf(env)).some((name) => name.endsWith(".tmp")));
   }
   const file = await env.settle(server.storage.takeSnapshot(server.state.source()));
-  assert.equal(file?.path, `${VERSION_DIR}/snapshot.5`);
+  assert.equal(file?.path, resolve(VERSION_DIR, "snapshot.5"));
 });
 
 test("a snapshot on a slow disk is abandoned without waiting, and another is due with the next transaction", async () => {
@@ -348,7 +349,7 @@ test("a snapshot that is already complete when abandoned is still renamed", asyn
     return null;
   };
   const file = await env.settle(server.storage.takeSnapshot(server.state.source()));
-  assert.equal(file?.path, `${VERSION_DIR}/snapshot.5`);
+  assert.equal(file?.path, resolve(VERSION_DIR, "snapshot.5"));
 });
 
 test("one snapshot at a time: a second request gets the first one's file", async () => {
