@@ -280,7 +280,8 @@ describe("snapshots that are ahead of the log give way to an older one, also aft
         member.disk.fault = () => null;
         member.disk.crash();
         if (!isDone) await ensemble.clock.runUntil(acceptData(options));
-        if (isDone) for (const { to } of preview.setAside) assert.ok(dataFiles(member).has(to));
+        if (isDone)
+          for (const { to } of preview.setAside) assert.ok(await ensemble.clock.runUntil(member.disk.stat(to)));
         for (const each of ensemble.members) await each.start();
         await ensemble.assertConverged();
         assert.equal(dataOf(await (await ensemble.client(member)).call(getData("/n0"))), "logged");

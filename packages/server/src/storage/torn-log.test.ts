@@ -3,9 +3,11 @@
  * and a flipped bit is never mistaken for a torn write.
  */
 import assert from "node:assert/strict";
+import { normalize } from "node:path";
 import { test } from "node:test";
 import { Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
+import { pathPattern } from "@vivarium/test-support";
 import { DataDirectories, defaultStorageConfig, StorageError } from "./index.ts";
 import { recover } from "./recovery.ts";
 import { contentOf, createTestEnvironment, putContent, type StorageTestEnvironment } from "./testing/memory-storage.ts";
@@ -63,7 +65,7 @@ for (const reservedBytes of [0, 16384]) {
       await env.settle(putContent(env.disk, "/log.1", corrupted));
       await assert.rejects(readAll(env), (error: Error) => {
         assert.ok(error instanceof StorageError, `byte ${at}: ${error}`);
-        assert.equal(error.file, "/log.1");
+        assert.equal(error.file, normalize("/log.1"));
         assert.match(error.message, /record at offset \d+ is corrupt/);
         return true;
       });
@@ -167,7 +169,7 @@ test("a torn end of an earlier file is accepted only if the next file continues 
     else
       await assert.rejects(
         readAll(env),
-        /log\.5: transactions 0x4 to 0x4 are missing .*; \/log\.1 ends in a torn record/,
+        pathPattern(/log\.5: transactions 0x4 to 0x4 are missing .*; \/log\.1 ends in a torn record/),
       );
   }
 });

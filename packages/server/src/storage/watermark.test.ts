@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeZxid } from "@vivarium/core/protocol";
+import { pathPattern } from "@vivarium/test-support";
 import { checkDataDirectory, DataDirectories, type StorageConfig } from "./index.ts";
 import {
   changeFile,
@@ -99,7 +100,7 @@ for (const [name, change] of [
     const copy = `/data/truncated-logs/1.log.1.from-${offset}`;
     assert.match(
       warnings.join(),
-      new RegExp(`cut off at offset ${offset}.*intact transactions follow.*to 0x1e.*${copy}`),
+      pathPattern(new RegExp(`cut off at offset ${offset}.*intact transactions follow.*to 0x1e.*${copy}`)),
     );
     const removed = before.get(`${VERSION_DIR}/log.1`)?.subarray(offset, endOf(30));
     assert.deepEqual(env.disk.contents().get(copy)?.subarray(16), removed);
