@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { type ClientOptions, CreateMode } from "@vivarium/client";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, needsPosix } from "@vivarium/test-support";
 import { TestServer, type TestServerOptions } from "./index.ts";
 
 const fastReconnect: ClientOptions = { backoff: { firstMs: 1, maxMs: 5 } };
@@ -92,7 +92,7 @@ test("a killed server throws on use and can be restarted", async () => {
   assert.equal(server.isUp, false);
 });
 
-test("a server that fails reports the cause", async () => {
+test("a server that fails reports the cause", needsPosix("the removal of a directory with open files"), async () => {
   const dataDir = createTempDirectory();
   const server = await TestServer.start({ dataDir, settings: { preAllocSize: 0, snapCount: 2 } });
   const client = await server.connect();
