@@ -387,7 +387,7 @@ for (const [name, content, isInLog] of [
   ["a mismatch in the log", "state=mismatch\nzxid=0x100000006\n", true],
   ["a mismatch that was purged", "state=mismatch\nzxid=0x7\n", false],
   ["a possible gap", "state=mismatch\nzxid=0x100000006\ncause=gap\n", true],
-  ["an unknown reason", "state=mism", false],
+  ["an unknown reason", "state=", false],
 ] as const) {
   for (const isFull of [false, true]) {
     test(`${isFull ? "full" : "incremental"} backups under an alarm for ${name} are marked, and keep the last unmarked one`, async () => {

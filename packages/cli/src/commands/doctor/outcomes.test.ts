@@ -92,7 +92,7 @@ const cases: readonly Case[] = [
   },
   {
     about: "a damaged alarm file",
-    inject: (path) => writeFile(path("digestAlarm"), "state=mism"),
+    inject: (path) => writeFile(path("digestAlarm"), "state="),
     doctor: ["quarantined"],
     snapshots: HEALTHY,
   },

@@ -25,7 +25,7 @@ const injections: readonly [
   ["an unfinished repair", (directory) => writeFile(join(directory, "repair"), ""), 1, /"canUpgrade":false.*repair/],
   [
     "a damaged alarm file",
-    (directory) => writeFile(join(directory, "digestAlarm"), "state=mism"),
+    (directory) => writeFile(join(directory, "digestAlarm"), "state="),
     1,
     /"canUpgrade":false.*"quarantined"/,
   ],

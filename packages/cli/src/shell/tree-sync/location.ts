@@ -69,8 +69,8 @@ export async function openLocation(arg: string, shell: Shell): Promise<Location>
   const slash = rest.indexOf("/") === -1 ? rest.length : rest.indexOf("/");
   if (rest === "" || (scheme !== "file" && slash === 0))
     throw new ShellUsageError(`Expected a host or a file after ${scheme}://.`);
-  // The URL of C:/app.txt is file:///C:/app.txt.
-  if (scheme === "file") return dataFile(rest.replace(/^\/(?=[A-Za-z]:\/)/, ""));
+  // On Windows, the URL of C:/app.txt is file:///C:/app.txt.
+  if (scheme === "file") return dataFile(process.platform === "win32" ? rest.replace(/^\/(?=[A-Za-z]:\/)/, "") : rest);
   const root = urlPath(rest.slice(slash));
   if (scheme === "json") return treeFile(rest.slice(0, slash).replaceAll("!", "/"), root === "/" ? "" : root);
   if (scheme !== "zk" && scheme !== "zks")

@@ -385,7 +385,7 @@ for (const [description, resolve] of [
     const ensemble = await start(t);
     const member = ensemble.member(1);
     await member.stop();
-    await member.write(ALARM_FILE, "state=mism");
+    await member.write(ALARM_FILE, "state=");
     const before = dataFiles(member);
     await assert.rejects(member.start(), /it is quarantined.*vivarium doctor.*vivarium repair/);
     assert.deepEqual(dataFiles(member), before);
@@ -403,7 +403,7 @@ for (const [description, lost] of [
     const member = (await start(t)).member(1);
     await member.stop();
     remove(member, lost);
-    await member.write(ALARM_FILE, "state=mism");
+    await member.write(ALARM_FILE, "state=");
     const before = dataFiles(member);
     await assert.rejects(member.start(), /vivarium repair/);
     assert.deepEqual(dataFiles(member), before);

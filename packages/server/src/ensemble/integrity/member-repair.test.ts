@@ -307,7 +307,7 @@ describe("a damaged member refuses to start and changes no file", () => {
     const ensemble = await ensembleWithData();
     const member = ensemble.member(1);
     await member.stop();
-    await member.write(`${VERSION_2}/digestAlarm`, "state=mism");
+    await member.write(`${VERSION_2}/digestAlarm`, "state=");
     await assert.rejects(restartDamaged(member), /it is quarantined/);
     assert.equal(quarantinedFiles(member).size, 0);
     await requestByOperator(ensemble, member);
