@@ -45,6 +45,7 @@ for (const [title, trusted] of [
   ["a cycle that outlasts both roots", [cross(a, b, longLived), cross(b, a, longLived), a, b]],
   ["a cycle and a root that is not valid yet", [cross(a, b), cross(b, a), rootOfA({ years: [2110, 2130] }), b]],
   ["a cycle and a root for another purpose", [cross(a, b), cross(b, a), rootOfA({ signsOcsp: true }), b]],
+  ["a root for another purpose and a cycle", [rootOfA({ signsOcsp: true }), cross(a, b), cross(b, a), b]],
   ["an expired cycle", [cross(a, b, expired), cross(b, a, expired), cross(a, c), cross(b, c)]],
   ["cross-certificates without a cycle", [cross(a, b), cross(b, c)]],
 ] as const) {

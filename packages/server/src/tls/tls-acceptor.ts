@@ -2,6 +2,8 @@ import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
 import { type Clock, type Logger, LogThrottle, preserveClientChains } from "@vivarium/core/runtime";
+import { allowsRole } from "./certificate-checks.ts";
+import { isSameAuthority } from "./certificate-path.ts";
 import { clientCertificateProblem, isValidForClientAuth } from "./client-certificate.ts";
 import type { TlsContext } from "./tls-context.ts";
 
@@ -131,7 +133,13 @@ function connectionKey({ remoteAddress, remotePort, localAddress, localPort }: S
  * marked.
  */
 function serverOptions({ options, trusted }: TlsContext, nowMs: number): SecureContextOptions {
-  const ca = trusted.map((certificate) => {
+  // Of two certificates of one CA, OpenSSL tries only one, and which one depends on their order and on the platform.
+  const forClients = trusted.filter((certificate) => allowsRole(certificate, "client"));
+  const usable = trusted.filter(
+    (certificate) =>
+      forClients.includes(certificate) || !forClients.some((other) => isSameAuthority(other, certificate)),
+  );
+  const ca = usable.map((certificate) => {
     return isIntermediate(certificate) && isValidForClientAuth(certificate, nowMs)
       ? asTrustAnchor(certificate)
       : certificate.toString();

@@ -1,4 +1,5 @@
 import type { TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { connect, TLSSocket } from "node:tls";
 import {
   type Connection,
@@ -48,6 +49,7 @@ export class SecurePort {
   readonly accepted: Connection[] = [];
   port = 0;
   #threads: Network | undefined;
+  #stage: HandshakeStage | undefined;
   #close: () => Promise<void> = async () => {};
 
   /** Opens the echo server. The second parameter selects the port whose handshake is used. */
@@ -65,6 +67,7 @@ export class SecurePort {
     const limits = { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 100, handshakeTimeoutMs: 600_000 };
     const log = new LogThrottle({ logger: logs.logger, clock });
     const stage = new HandshakeStage({ handshake: handshakes[portKind], limits, clock, log });
+    securePort.#stage = stage;
     const listener = await network.listen({ port: 0, host: "127.0.0.1", zeroCopyReads: true }, (connection) => {
       securePort.arrived.push(connection);
       stage.accept(connection, () => securePort.#echo(connection));
@@ -113,14 +116,20 @@ export class SecurePort {
     return this.echoFrom(this.connect(certificate, options));
   }
 
-  /** Like the function `echoFrom`, but also waits until an I/O thread has reported why it closed the connection. */
+  /** Like the function `echoFrom`, but also waits until the port, or its I/O thread, has reported why it closed the connection. */
   async echoFrom(socket: Parameters<typeof echoFrom>[0]): Promise<string> {
     const echo = await echoFrom(socket);
     await new Promise<void>((resolve) => {
       if (this.#threads?.afterPendingInput === undefined) resolve();
       else this.#threads.afterPendingInput(resolve);
     });
+    // On Windows, the client's close event can precede the server's.
+    while ((this.#stage?.size ?? 0) > this.#openHandshakeCount) await setImmediate();
     return echo;
+  }
+
+  get #openHandshakeCount(): number {
+    return this.arrived.filter((connection) => !connection.isClosed && !this.accepted.includes(connection)).length;
   }
 }
 
