@@ -77,16 +77,19 @@ for (const [problem, options] of REJECTED_SERVERS) {
   });
 }
 
-test("tls.configure takes effect, and an option that the runtime might ignore is refused", async () => {
-  const ask = (options) =>
-    fourLetterWord(SECURE, "srvr", { tls: { configure: async () => options }, timeoutMs: 60_000 });
-  const [ca, identity, crl] = ["ca", "bob", "crl"].map((name) => readFileSync(pem(name), "utf8"));
-  const options = { ca, cert: identity, key: identity };
-  assert.match(await ask(options), /Mode: standalone/);
-  if (RUNTIME === "Node.js") assert.match(await ask({ ...options, crl }), /Mode: standalone/);
-  else
-    await assert.rejects(ask({ ...options, crl }), new RegExp(`crl of tls.configure is not supported on ${RUNTIME}`));
-});
+for (const [source, asTlsOptions] of Object.entries({
+  tls: (options) => options,
+  "tls.configure": (options) => ({ configure: async () => options }),
+})) {
+  test(`the options in ${source} take effect, and one that the runtime might ignore is refused`, async () => {
+    const ask = (options) => fourLetterWord(SECURE, "srvr", { tls: asTlsOptions(options), timeoutMs: 60_000 });
+    const [ca, identity, crl] = ["ca", "bob", "crl"].map((name) => readFileSync(pem(name), "utf8"));
+    const options = { ca, cert: identity, key: identity };
+    assert.match(await ask(options), /Mode: standalone/);
+    if (RUNTIME === "Node.js") assert.match(await ask({ ...options, crl }), /Mode: standalone/);
+    else await assert.rejects(ask({ ...options, crl }), new RegExp(`crl is not supported on ${RUNTIME}`));
+  });
+}
 
 testWithServer("SASL accepts only the right password", { users: { alice: "right" } }, async (server) => {
   for (const mechanism of /** @type {const} */ (["DIGEST-MD5", "SCRAM-SHA-256"])) {

@@ -128,7 +128,11 @@ test("each startup failure has its exit code and a one-line message without a st
   const denied = withCode("mkdir failed", { code: "EACCES" });
   const cases: readonly [unknown, number, RegExp][] = [
     [withCode("", { code: "EADDRINUSE", address: "127.0.0.1", port: 2181 }), 1, /port 2181 of 127\.0\.0\.1 is in use/],
-    [withCode("", { code: "EACCES", syscall: "listen", port: 80 }), 1, /port 80 of all interfaces.*another port/],
+    [
+      withCode("", { code: "EACCES", syscall: "listen", port: 80 }),
+      1,
+      process.platform === "win32" ? /port 80 of all interfaces.*another port/ : /may not listen on port 80/,
+    ],
     [withCode("", { code: "EADDRNOTAVAIL", address: "1.2.3.4" }), 1, /no address 1\.2\.3\.4/],
     [
       withCode("getaddrinfo ENOTFOUND nowhere", { code: "ENOTFOUND" }),

@@ -110,15 +110,25 @@ export interface TlsOptions {
   /**
    * For what the other options cannot express, such as Java key stores. Called for each connection attempt. The result is
    * passed to `tls.connect` and overrides the other options. If it has `verify`, the connection is used only after that
-   * has resolved. On Bun and Deno, it may return only `host`, `port`, `servername`, `ca`, `cert`, `key` and `minVersion`.
+   * has resolved. On Bun and Deno, it may return only `host`, `port`, `servername` and the options above that name no file.
    */
   configure?: (host: string) => Promise<tls.ConnectionOptions & { verify?: (socket: tls.TLSSocket) => Promise<void> }>;
 }
 
 type TlsConnectOptions = Awaited<ReturnType<NonNullable<TlsOptions["configure"]>>>;
 
-/** The options of `configure` that take effect on Bun and Deno. Others can be ignored there, as `crl` is on Deno. */
-const PORTABLE_TLS_OPTIONS = new Set(["host", "port", "servername", "ca", "cert", "key", "minVersion"]);
+/** The options that are safe on Bun and Deno. Others can be ignored there, as `crl` is on Deno. */
+const PORTABLE_TLS_OPTIONS = new Set([
+  "host",
+  "port",
+  "servername",
+  "ca",
+  "cert",
+  "key",
+  "passphrase",
+  "rejectUnauthorized",
+  "minVersion",
+]);
 
 /** Refuses an option that the runtime might ignore, so that a connection is never less secure than its caller asked. */
 function portable(options: TlsConnectOptions = {}): TlsConnectOptions {
@@ -127,7 +137,7 @@ function portable(options: TlsConnectOptions = {}): TlsConnectOptions {
     Object.entries(options).find(([key, value]) => value !== undefined && !PORTABLE_TLS_OPTIONS.has(key)) ?? [];
   if (name === undefined) return options;
   throw new UsageError(
-    `the option ${name} of tls.configure is not supported on ${javaScriptRuntime.name}; remove it, or use Node.js`,
+    `the TLS option ${name} is not supported on ${javaScriptRuntime.name}; remove it, or use Node.js`,
   );
 }
 
@@ -169,7 +179,7 @@ export class NodeTlsNetwork implements Pick<Network, "connect" | "lookup"> {
       ...(target.addresses === undefined ? {} : { lookup: lookupFor(target) }),
       ...(localAddress === undefined ? {} : { localAddress }),
       ...(servername === undefined ? {} : { servername }),
-      ...otherOptions,
+      ...portable(otherOptions),
       ...(caFile === undefined ? {} : { ca: await readFile(caFile) }),
       ...(certFile === undefined ? {} : { cert: await readFile(certFile) }),
       ...(keyFile === undefined ? {} : { key: await readFile(keyFile) }),

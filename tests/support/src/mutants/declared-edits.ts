@@ -17,7 +17,7 @@ const SKIPPED_FOLDER = /^(\..*|bundle|dist|node_modules|testdata)$/;
 
 /** Matches the property `file`, which is a string or a constant, if the string `from` follows it, and then any string `to`. */
 const DECLARATION =
-  /\bfile: (?:"([^"]+)"|(\w+)),\s+from: (["'`])((?:\\.|(?!\3)[^\\])*)\3(?:,\s+(?:\/\/.*\s+)*to: (["'`])((?:\\.|(?!\5)[^\\])*)\5)?/g;
+  /\bfile: (?:"([^"]+)"|(\w+)),\s+from: (["'`])((?:\\.|(?!\3)[^\\])*)\3(?:,\s+(?:\/\/.*\n *)*to: (["'`])((?:\\.|(?!\5)[^\\])*)\5)?/g;
 
 let declared: readonly DeclaredEdit[] | undefined;
 

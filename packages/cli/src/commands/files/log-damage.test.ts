@@ -3,7 +3,7 @@
  * durable zxid.
  */
 import assert from "node:assert/strict";
-import { cp, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Reader, Writer } from "@vivarium/core/jute";
@@ -11,7 +11,7 @@ import { digestFromBigInt, makeZxid, OpCode, readTxn, writeTxn, type Zxid } from
 import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/core/runtime";
 import { Storage } from "@vivarium/server/internal/storage";
 import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
-import { createTempDirectory, createUnreadableFile } from "@vivarium/test-support";
+import { createTempDirectory, createUnreadableFile, needsPosix } from "@vivarium/test-support";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 
@@ -158,6 +158,16 @@ for (const [name, change, args, expected] of [
     assert.match(await log(...args.split(" "), directory), expected);
   });
 }
+
+test(
+  "log verify reports a file that can be opened, but not read",
+  needsPosix("directories that have a size"),
+  async () => {
+    const directory = await createMemberData();
+    await mkdir(join(directory, "version-2", "log.200000001"));
+    assert.match(await log("verify", directory), /^5 .*could not check: .*EISDIR/s);
+  },
+);
 
 test("log verify needs the snapshots to check a gap in a separate dataLogDir", async () => {
   const dataDir = await createMemberData("logs");

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { open, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { pathToFileURL } from "node:url";
 import { createTempDirectory, needsPosix } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { entriesOf, parseTreeFile, writeEntries } from "@vivarium/tree-sync";
@@ -151,7 +152,7 @@ test("cp, mirror and mv copy complete subtrees, including to files and other ens
     "diff /app /twin",
     "mv /twin /moved",
     "diff /app /moved",
-    `cp /app file:///${file.replaceAll("\\", "/")}`,
+    `cp /app ${pathToFileURL(file)}`,
     "stat /twin",
     "cp -R /app /app/inside",
   ]);
