@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { test } from "node:test";
+import { describe, test } from "node:test";
 import { platforms } from "./platforms/platforms.mjs";
 import { setup } from "./setup.mjs";
 import { packInto } from "./tarballs.mjs";
@@ -22,6 +22,7 @@ if (!names.every((name) => Object.hasOwn(platforms, name))) {
 setup();
 // These modules are imported late, because they need compiled code.
 const { checks } = await import("./platforms/checks.mjs");
+const { needPrograms } = await import("../tests/interop/lib/command.mjs");
 const { Installation } = await import("./platforms/installation.mjs");
 
 /** The projects are outside the checkout, so that they cannot resolve the repository's node_modules. */
@@ -29,17 +30,26 @@ const scratch = mkdtempSync(join(tmpdir(), "vivarium-platforms-"));
 process.on("exit", () => rmSync(scratch, { recursive: true, force: true, maxRetries: 3 }));
 packInto(join(scratch, "vendor"));
 
-for (const name of names.length > 0 ? names : Object.keys(platforms)) {
-  const platform = platforms[name];
-  test(platform.description, async (t) => {
-    const project = join(scratch, name);
-    mkdirSync(project);
-    cpSync(join(scratch, "vendor"), join(project, "vendor"), { recursive: true });
-    writeFileSync(join(project, "package.json"), '{ "name": "my-app" }\n');
-    const programs = await platform.install(project, t);
-    for (const { title, appliesTo = () => true, run } of checks) {
-      if (!appliesTo(platform)) continue;
-      await t.test(title, LIMITS, (context) => run(new Installation({ platform, project, programs }, context)));
-    }
-  });
+await needPrograms(["strace"], ["strace"]);
+
+/** Platforms are installed one at a time, because apt cannot run twice. */
+let lastInstall = Promise.resolve();
+
+async function testPlatform(name, t) {
+  const [platform, project] = [platforms[name], join(scratch, name)];
+  mkdirSync(project);
+  cpSync(join(scratch, "vendor"), join(project, "vendor"), { recursive: true });
+  writeFileSync(join(project, "package.json"), '{ "name": "my-app" }\n');
+  const installed = lastInstall.then(() => platform.install(project, t));
+  lastInstall = installed.catch(() => undefined);
+  const programs = await installed;
+  for (const { title, appliesTo = () => true, run } of checks) {
+    if (!appliesTo(platform)) continue;
+    await t.test(title, LIMITS, (context) => run(new Installation({ platform, project, programs }, context)));
+  }
 }
+
+describe("platforms", { concurrency: 2 }, () => {
+  for (const name of names.length > 0 ? names : Object.keys(platforms))
+    test(platforms[name].description, { concurrency: 1 }, (t) => testPlatform(name, t));
+});

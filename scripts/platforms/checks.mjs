@@ -8,7 +8,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import tls from "node:tls";
-import { needPrograms, run } from "../../tests/interop/lib/command.mjs";
+import { run } from "../../tests/interop/lib/command.mjs";
 import { until } from "../../tests/interop/lib/net.mjs";
 import { freeEnsemblePort, freePort } from "../../tests/support/dist/processes/index.js";
 import { root } from "../setup.mjs";
@@ -116,7 +116,6 @@ export const checks = [
     title: "the server flushes its log and its directory",
     appliesTo: isLinux,
     async run(on) {
-      await needPrograms(["strace"], ["strace"]);
       const [config, trace] = [await on.configure("data"), join(on.folder, "trace")];
       // cspell:ignore seccomp
       const strace = ["strace", "-D", "-f", "-y", "--seccomp-bpf", "-e", "trace=openat,fsync,fdatasync", "-o", trace];

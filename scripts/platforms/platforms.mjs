@@ -23,12 +23,13 @@ import { nodeForArm64, nodeForWindows, npmPackage } from "./programs.mjs";
 
 /** @type {Record<string, Platform>} */
 export const platforms = {
+  // This one takes as long as all others together, so it starts first. They run beside it.
+  arm64: { description: "Node.js for ARM64 under QEMU", runtime: "Node.js", install: installArm64 },
   bun: { description: "Bun", runtime: "Bun", install: installBun },
   deno: { description: "Deno", runtime: "Deno", install: installDeno },
   pnpm: { description: "pnpm", runtime: "Node.js", install: installPnpm },
   yarn: { description: "Yarn with Plug'n'Play", runtime: "Node.js", install: installYarn },
   wine: { description: "Node.js for Windows under Wine", runtime: "Node.js", isWine: true, install: installWine },
-  arm64: { description: "Node.js for ARM64 under QEMU", runtime: "Node.js", install: installArm64 },
 };
 
 /** The first project in which npm has installed the tarballs. The later ones link to its files, which is much faster. */
