@@ -74,6 +74,8 @@ export default {
   cacheDir: join(project, ".cache", "vite"),
   head: [["link", { rel: "icon", href: `${base}icon.svg` }]],
   metaChunk: true,
+  // The scores of the search depend on the order in which the pages are indexed, so that order must not vary.
+  buildConcurrency: 1,
   // html-checks.mjs checks the links, including their anchors, and reports all problems at once.
   ignoreDeadLinks: true,
   markdown: { anchor: { slugify: (text) => slug(text) }, attrs: { disable: true }, config: configureMarkdown },
