@@ -1,7 +1,10 @@
-// Runs each operator drill on Apache and on Vivarium, and compares the outcomes.
+// Runs each operator drill on Apache and on Vivarium, and compares the outcomes. Apache's outcome is reused until
+// its version or a test changes.
 
 import { test } from "node:test";
+import { interopDir } from "../lib/paths.mjs";
 import { includeSlow } from "../lib/suite.mjs";
+import { Controls } from "./controls.mjs";
 import { judge } from "./judge.mjs";
 import { Site } from "./site.mjs";
 import { drills } from "./table.mjs";
@@ -18,13 +21,19 @@ async function perform(kind, drill) {
   }
 }
 
+const controls = new Controls(interopDir);
+
 for (const [topic, list] of Object.entries(drills)) {
   for (const drill of list.filter(({ isSample }) => isSample || includeSlow)) {
-    test(`${topic}: ${drill.name}${drill.isSample ? " (sample)" : ""}`, { skip: drill.skip }, async (t) => {
-      const [apache, vivarium] = await Promise.allSettled([perform("apache", drill), perform("vivarium", drill)]);
+    const name = `${topic}: ${drill.name}`;
+    test(`${name}${drill.isSample ? " (sample)" : ""}`, { skip: drill.skip }, async (t) => {
+      const control = controls.get(name) ?? perform("apache", drill);
+      const [apache, vivarium] = await Promise.allSettled([control, perform("vivarium", drill)]);
       if (apache.status === "rejected") throw apache.reason;
       if (vivarium.status === "rejected") throw vivarium.reason;
       t.diagnostic(judge(apache.value, vivarium.value));
+      // Only now, so that a control that went wrong once does not fail every later run.
+      controls.set(name, apache.value);
     });
   }
 }
