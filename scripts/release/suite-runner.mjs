@@ -14,31 +14,33 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { publishedResults } from "./suites.mjs";
 
 /** @typedef {import("./suites.mjs").Suite} Suite */
 /** @typedef {{commit: string, result: "passed" | "failed" | "unfinished", seconds?: number, log: string}} Run */
 
-const FOLDER = join(".cache", "release");
 const PROGRESS_INTERVAL_MS = 60_000;
 const FAILURE_LINES = 40;
 
 const formatDuration = (seconds) => `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
 
-/** Runs suites in a checkout, and records the latest run of each in `.cache/release`. */
+/** Runs suites in a checkout, and records the latest run of each in `.cache/TIER`. */
 export class SuiteRunner {
   #checkout;
   #print;
+  /** The folder of the results and logs, relative to the checkout. */
+  #folder;
   #resultsFile;
 
   /**
    * @param {string} checkout
+   * @param {import("./suites.mjs").Tier} tier
    * @param {(line: string) => void} print
    */
-  constructor(checkout, print) {
+  constructor(checkout, tier, print) {
     this.#checkout = checkout;
     this.#print = print;
-    this.#resultsFile = join(checkout, FOLDER, "results.json");
+    this.#folder = join(".cache", tier);
+    this.#resultsFile = join(checkout, this.#folder, "results.json");
   }
 
   /**
@@ -86,13 +88,16 @@ export class SuiteRunner {
     const lines = [header, widths.map((width) => "-".repeat(width)), ...rows].map(
       (row) => `| ${row.map((cell, column) => cell.padEnd(widths[column])).join(" | ")} |`,
     );
-    const passed = suites.length - this.remaining(suites).length;
-    return `${lines.join("\n")}\n\n${passed} of ${suites.length} suites have passed at ${this.#commit()}.`;
+    const remaining = this.remaining(suites);
+    const passed = suites.filter((suite) => !remaining.includes(suite));
+    const duration = formatDuration(passed.reduce((sum, { name }) => sum + runs[name].seconds, 0));
+    const summary = `${passed.length} of ${suites.length} suites have passed at ${this.#commit()}, in ${duration}.`;
+    return `${lines.join("\n")}\n\n${summary}`;
   }
 
   async #runSuite({ name, commands }, title, signal) {
     const commit = this.#commit();
-    const log = join(FOLDER, `${name}-${new Date().toISOString().replaceAll(":", "")}.log`);
+    const log = join(this.#folder, `${name}-${new Date().toISOString().replaceAll(":", "")}.log`);
     const previous = this.#runs()[name];
     if (previous?.result === "passed") rmSync(join(this.#checkout, previous.log), { force: true });
     this.#record(name, { commit, result: "unfinished", log });
@@ -140,13 +145,10 @@ export class SuiteRunner {
   /** Returns the commit, followed by "+" and a hash of the uncommitted changes if there are any. */
   #commit() {
     const git = (...args) => execFileSync("git", args, { cwd: this.#checkout, encoding: "utf8", maxBuffer: 2 ** 28 });
-    const paths = ["--", ".", ...publishedResults.map((path) => `:!${path}`)];
-    const untracked = git("ls-files", "-z", "--others", "--exclude-standard", ...paths)
-      .split("\0")
-      .slice(0, -1);
+    const untracked = git("ls-files", "-z", "--others", "--exclude-standard").split("\0").slice(0, -1);
     // The list also has symbolic links and nested repositories, which git cannot hash.
     const files = untracked.filter((path) => lstatSync(join(this.#checkout, path)).isFile());
-    const changes = git("diff", "--no-ext-diff", "HEAD", ...paths) + untracked + git("hash-object", "--", ...files);
+    const changes = git("diff", "--no-ext-diff", "HEAD") + untracked + git("hash-object", "--", ...files);
     const head = git("rev-parse", "HEAD").slice(0, 8);
     return changes === "" ? head : `${head}+${createHash("sha256").update(changes).digest("hex").slice(0, 8)}`;
   }
@@ -161,7 +163,7 @@ export class SuiteRunner {
    * @param {Run} run
    */
   #record(name, run) {
-    mkdirSync(join(this.#checkout, FOLDER), { recursive: true });
+    mkdirSync(join(this.#checkout, this.#folder), { recursive: true });
     const temporary = `${this.#resultsFile}.tmp`;
     writeFileSync(temporary, `${JSON.stringify({ ...this.#runs(), [name]: run }, null, 2)}\n`, { flush: true });
     renameSync(temporary, this.#resultsFile);

@@ -9,7 +9,7 @@ import process from "node:process";
 import { test } from "node:test";
 import { root } from "../setup.mjs";
 import { SuiteRunner } from "./suite-runner.mjs";
-import { suites } from "./suites.mjs";
+import { suitesOf, tiers } from "./suites.mjs";
 
 const COMMIT = "git add . && git -c user.name=test -c user.email=test@example.com commit --quiet --no-gpg-sign -m test";
 const suite = (name, ...commands) => ({ name, commands });
@@ -20,7 +20,7 @@ function createCheckout(t) {
   const shell = (command) => execFileSync("bash", ["-c", command], { cwd: folder });
   shell(`git init --quiet && mkdir .cache && echo .cache >.gitignore && echo 1 >code && ${COMMIT}`);
   // Each call gets a new runner, as each command does.
-  const runner = () => new SuiteRunner(folder, () => undefined);
+  const runner = () => new SuiteRunner(folder, "release", () => undefined);
   return {
     folder,
     shell,
@@ -57,7 +57,6 @@ test("a failed command ends its suite but not the run, and its log outlives a la
 
 for (const { change, before = "true", after, expected } of [
   { change: "no further change", before: "echo 2 >code; echo 1 >new", after: "true", expected: [] },
-  { change: "a new published result", after: "mkdir benchmarks; echo 1 >benchmarks/results.md", expected: [] },
   { change: "a commit", after: `echo 2 >code; ${COMMIT}`, expected: ["a"] },
   { change: "a new link to a folder", after: "ln -s .cache link", expected: ["a"] },
   { change: "an edit", after: "echo 2 >code", expected: ["a"] },
@@ -96,20 +95,42 @@ test("an interruption stops the processes of a suite, and the next run resumes w
   assert.deepEqual(remaining(list), ["b", "c"]);
 });
 
-for (const args of [["ci", "typo"], [""], ["--status", "ci"], ["--force"]]) {
+test("a suite that has passed in one tier has not passed in another", async (t) => {
+  const { folder, runner } = createCheckout(t);
+  const list = [suite("a", "true")];
+  await runner().run(list, t.signal);
+  assert.deepEqual(new SuiteRunner(folder, "nightly", () => undefined).remaining(list), list);
+});
+
+for (const { args, message } of [
+  { args: ["ci", "typo"], message: /"typo" is not a suite of this tier. The suites are: ci, / },
+  { args: ["ci", "sim-1"], message: /Run: npm run test:nightly -- sim-1$/m },
+  { args: [""], message: /is not a suite/ },
+  { args: ["--status", "ci"], message: /is not a suite/ },
+  { args: ["--force"], message: /is not a suite/ },
+]) {
   test(`the command refuses the arguments ${JSON.stringify(args)} before it runs a suite`, () => {
-    const script = join(root, "scripts", "test-release.mjs");
-    const { status, stdout, stderr } = spawnSync(process.execPath, [script, ...args], { encoding: "utf8" });
+    const command = [join(root, "scripts", "test-tier.mjs"), "release", ...args];
+    const { status, stdout, stderr } = spawnSync(process.execPath, command, { encoding: "utf8" });
     assert.deepEqual({ status, stdout }, { status: 2, stdout: "" });
-    assert.match(stderr, /is not a suite/);
+    assert.match(stderr, message);
   });
 }
 
+test("the nightly tier has every suite of the release tier, except the one that runs for each change", () => {
+  const nightly = suitesOf("nightly").map(({ name }) => name);
+  const others = suitesOf("release").filter(({ name }) => !nightly.includes(name));
+  assert.deepEqual(
+    others.map(({ name }) => name),
+    ["ci"],
+  );
+});
+
 test("the suites call only npm scripts that exist", () => {
   const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  const called = suites.flatMap(({ commands }) =>
-    commands.flatMap((command) => /npm run (\S+)/.exec(command)?.[1] ?? []),
-  );
+  const called = tiers
+    .flatMap(suitesOf)
+    .flatMap(({ commands }) => commands.flatMap((command) => /npm run (\S+)/.exec(command)?.[1] ?? []));
   assert.deepEqual(
     called.filter((name) => !(name in scripts)),
     [],

@@ -1,70 +1,129 @@
-// The suites of `npm run test:release` and of the nightly workflow. Short suites come first, so that failures show early.
+// The suites of all test tiers above `.ci/run`. docs/internals/testing.md explains the tiers.
+import { randomInt } from "node:crypto";
 
 /**
- * @typedef {object} Suite
+ * @typedef {"release" | "nightly" | "controls"} Tier
+ *
+ * @typedef {object} Suite A suite as one tier runs it.
  * @property {string} name
  * @property {string[]} commands Bash commands, which run in the repository root until one fails.
- * @property {boolean} [needsOwnMachine] Whether the suite cannot run in the container of the nightly workflow.
+ * @property {boolean} [needsOwnMachine] Whether the suite cannot run in the container of the workflows.
+ *
+ * @typedef {object} Entry A suite, with its commands in each tier that runs it.
+ * @property {string} name
+ * @property {string[]} [release] A bounded run with fixed seeds. Together, these must fit into two hours on two cores.
+ * @property {string[]} [nightly] The long form, with new seeds.
+ * @property {string[]} [controls] The same tests with none of Vivarium's code, which shows that the tests are right.
+ * @property {boolean} [needsOwnMachine]
  */
 
-/** The interop suites that take long enough to be resumed separately. */
-const LONG_INTEROP_SUITES = ["ensembles", "drills", "mixed"];
-const SEEDS_PER_SUITE = 5000;
+/** Commands without `--seed` choose a new one themselves. Either way, the log shows it. */
+const newSeed = () => randomInt(1, 1_000_000_000);
 
-/** Without `--seed`, each run tries new seeds. A failure prints its seed. */
-// biome-ignore lint/suspicious/noTemplateCurlyInString: Bash expands it
-const NEW_SEEDS = '--count 100000 --seconds "${SIM_SECONDS:-900}" --keep-going';
+/** For a suite that has no long form. */
+const inBothTiers = (...commands) => ({ release: commands, nightly: commands });
+
+const withIoThread = (command) => `TEST_IO_THREADS=1 ${command}`;
+
+/** The long deadline keeps the speed of the machine out of the result. */
+const abuse = (options) => `npm run abuse -- ${options} --deadline-seconds 60`;
 
 const shortCrashRuns = [
   "npm run crash -- --rounds 40 --seed 1",
   "npm run crash -- --backup --rounds 8 --seed 1",
   "npm run crash -- --ensemble --reconfig --rounds 8 --seed 1",
 ];
-const ensembleAbuse = "npm run abuse -- --seconds 25 --deadline-seconds 60 --ensemble";
-const withIoThread = (command) => `TEST_IO_THREADS=1 ${command}`;
+
+/** The interop suites that run only third-party software if the server is Apache's. */
+const CONTROLLED = "java,curator,zkcli,kazoo,c,cli_mt,go,node-zookeeper-client,zookeeper,bindings";
+/** The interop suites that have their own entry. */
+const SEPARATE = "ensembles,drills,mixed";
+
+const sim = (options, seed = newSeed()) => `npm run sim -- ${options} --seed ${seed} --keep-going`;
+// biome-ignore lint/suspicious/noTemplateCurlyInString: Bash expands it
+const UNTIL_TIME_IS_UP = '--count 100000 --seconds "${SIM_SECONDS:-900}"';
 
 /** Runs 2,500 seeds on the network profiles: most under steady load, and the others with faults. */
-function profileRuns(firstSeed, detectors) {
-  const sim = `npm run sim -- --network mixed --servers 3,3,3,5 --detectors ${detectors} --keep-going`;
-  return [
-    `${sim} --workload load --seed ${firstSeed} --count 2000`,
-    `${sim} --workload recipes --seed ${firstSeed + 2000} --count 400`,
-    `${sim} --workload calls --seed ${firstSeed + 2400} --count 100`,
-  ];
-}
+const profileRuns = (detectors) =>
+  ["load --count 2000", "recipes --count 400", "calls --count 100"].map((workload) =>
+    sim(`--network mixed --servers 3,3,3,5 --detectors ${detectors} --workload ${workload}`),
+  );
 
-/** @type {Suite[]} */
-export const suites = [
-  { name: "ci", commands: [".ci/run"] },
-  { name: "docs-commands", commands: ["npm run docs -- --commands"] },
-  { name: "packages", commands: ["npm run packages -- --all"] },
-  { name: "nextjs", commands: ["npm run test:nextjs"] },
-  { name: "platforms", commands: ["npm run test:platforms"] },
-  { name: "rehearsal", commands: ["npm run release:rehearse"] },
-  { name: "detectors", commands: ["npm run detectors -- --check"] },
-  { name: "integration", commands: ["npm run test:integration"] },
+/** @type {Entry[]} The suites that fail most often come first. */
+const entries = [
+  { name: "ci", release: [".ci/run"] },
+  { name: "docs-commands", ...inBothTiers("npm run docs -- --commands") },
+  { name: "rehearsal", ...inBothTiers("npm run release:rehearse") },
+  { name: "packages", nightly: ["npm run packages -- --all"] },
+  { name: "nextjs", nightly: ["npm run test:nextjs"] },
+  { name: "detectors", ...inBothTiers("npm run detectors -- --check") },
   {
-    name: "node-versions",
-    commands: [
-      "npm run node-versions",
-      // The integration tests that depend most on the runtime.
-      "npm run node-versions -- --versions 22,24,26 cli/process cli/reuse-port cli/io-threads testkit/dist",
+    name: "integration",
+    release: [
+      `npm run test:integration -- ${[
+        "packages/cli/ tests/integration/dist/cli/ admin/authorize growth contract/contract.slow",
+        "simulation/dist/{kubernetes,load,scenarios}",
+      ].join(" ")}`,
+      "CONTRACT='regions, unequal' npm run test:integration -- contract/progress",
     ],
+    nightly: ["npm run test:integration"],
   },
   {
-    name: "crash",
-    commands: [
-      ...shortCrashRuns,
-      "npm run crash",
-      "npm run crash -- --backup",
-      "npm run crash -- --ensemble --reconfig",
-      "npm run crash -- --resolution",
+    // The CI workflow runs the unit tests on each version. These are the other tests that depend most on the runtime.
+    name: "node-versions",
+    ...inBothTiers(
+      "npm run node-versions -- cli/process.test cli/reuse-port cli/io-threads client-contract.slow handles.slow",
+    ),
+  },
+  {
+    name: "interop",
+    release: [`npm run interop -- --against vivarium --except ${SEPARATE},keeper,outage,unresponsive,differential`],
+    nightly: [
+      `npm run interop -- --long --against vivarium --only ${CONTROLLED}`,
+      `npm run interop -- --long --except ${CONTROLLED},${SEPARATE}`,
     ],
+    controls: [`npm run interop -- --long --against apache --only ${CONTROLLED}`],
+  },
+  {
+    name: "interop-ensembles",
+    release: [
+      "npm run interop -- --only ensembles --grep '^(rolling migration|network partitions|leader changes.*latches$)'",
+      "npm run interop -- --only ensembles --long --grep '^rolling upgrade'",
+    ],
+    nightly: ["npm run interop -- --long --only ensembles"],
+  },
+  {
+    name: "interop-mixed",
+    release: ["npm run interop -- --only mixed"],
+    nightly: [`SEED=${newSeed()} npm run interop -- --long --only mixed`],
+  },
+  {
+    name: "interop-drills",
+    release: ["npm run interop -- --only drills --grep '^departures|sample'"],
+    nightly: ["npm run interop -- --long --only drills"],
+  },
+  { name: "kubernetes", ...inBothTiers("npm run test:kubernetes"), needsOwnMachine: true },
+  {
+    name: "systems",
+    release: ["npm run interop -- --systems --on three --scenarios lifecycle"],
+    nightly: ["npm run interop -- --systems --on one,three"],
+    controls: ["npm run interop -- --systems --on apache"],
+  },
+  { name: "platforms", ...inBothTiers("npm run test:platforms") },
+  {
+    name: "crash",
+    release: [...shortCrashRuns, "npm run crash -- --resolution --rounds 10 --seed 1"],
+    nightly: ["", " -- --backup", " -- --ensemble --reconfig", " -- --resolution"].map(
+      (mode) => `npm run crash${mode}`,
+    ),
   },
   {
     name: "power-loss",
+    release: ["ext4 --control", "ext4 --ensemble --rounds 22", "xfs --log-disk --rounds 12"].map(
+      (options) => `npm run crash -- --power-loss ${options} --seed 1`,
+    ),
     // At least 314 cuts under load, of which 176 are of three servers at once, and 84 during a first start.
-    commands: ["ext4", "xfs"].flatMap((fileSystem) =>
+    nightly: ["ext4", "xfs"].flatMap((fileSystem) =>
       [
         "--control",
         "--ensemble --control",
@@ -75,80 +134,85 @@ export const suites = [
       ].map((options) => `npm run crash -- --power-loss ${fileSystem} ${options}`),
     ),
   },
-  // The long deadline keeps the speed of the machine out of the result.
-  { name: "abuse", commands: [ensembleAbuse, "npm run abuse -- --seconds 600 --deadline-seconds 60"] },
   {
-    name: "abuse-http",
-    commands: ["20.19", "24"].map(
-      (version) => `npm run abuse -- --http --node ${version} --seconds 900 --deadline-seconds 60`,
-    ),
+    name: "abuse",
+    release: [abuse("--seconds 25 --ensemble"), abuse("--http --seconds 60 --seed 2")],
+    nightly: [abuse("--seconds 25 --ensemble"), abuse("--seconds 600")],
   },
+  { name: "abuse-http", nightly: ["20.19", "24"].map((version) => abuse(`--http --node ${version} --seconds 900`)) },
   {
     name: "fuzz",
-    commands: ["npm run fuzz -- --only frames --frames 200000 --seed 1", 'npm run fuzz -- --seed "$RANDOM"'],
+    release: ["npm run fuzz -- --frames 30000 --seed 2"],
+    nightly: [
+      `npm run fuzz -- --only frames --frames 200000 --seed ${newSeed()}`,
+      `npm run fuzz -- --seed ${newSeed()}`,
+    ],
   },
-  { name: "fuzz-connections", commands: ["npm run fuzz:connections"] },
-  { name: "interop", commands: [`npm run interop -- --long --except ${LONG_INTEROP_SUITES}`] },
-  ...LONG_INTEROP_SUITES.map((name) => ({
-    name: `interop-${name}`,
-    commands: [`npm run interop -- --long --only ${name}`],
-  })),
+  {
+    name: "fuzz-connections",
+    release: ["npm run fuzz:connections -- --connections 2000 --runs 2 --seed 2"],
+    nightly: [`npm run fuzz:connections -- --seed ${newSeed()}`],
+  },
   {
     name: "io-threads",
-    commands: [
+    release: ["npm test -- dist/tls/", "npm run fuzz -- --frames 4000 --seed 1"].map(withIoThread),
+    nightly: [
       "npm test -- dist/tls/ cli/tls.test",
       ...shortCrashRuns,
-      "npm run fuzz -- --only frames --frames 60000 --seed 1",
-      "npm run fuzz -- --only handshakes,logins,http --frames 10000 --seed 1",
-      "npm run fuzz:connections -- --connections 4000 --runs 4",
-      "npm run abuse -- --seconds 15 --deadline-seconds 60",
-      ensembleAbuse,
+      `npm run fuzz -- --only frames --frames 60000 --seed ${newSeed()}`,
+      `npm run fuzz -- --only handshakes,logins,http --frames 10000 --seed ${newSeed()}`,
+      `npm run fuzz:connections -- --connections 4000 --runs 4 --seed ${newSeed()}`,
+      abuse("--seconds 15"),
+      abuse("--seconds 25 --ensemble"),
     ].map(withIoThread),
   },
   {
     name: "io-threads-interop",
-    commands: [
-      "npm run interop -- --except vivarium-client-ensemble,outage,ensembles",
+    nightly: [
+      "npm run interop -- --against vivarium --except vivarium-client-ensemble,outage,ensembles",
       "npm run interop -- --only ensembles --grep 'migration|repair under|cluster ID'",
     ].map(withIoThread),
   },
-  { name: "kubernetes", commands: ["npm run test:kubernetes"], needsOwnMachine: true },
-  { name: "systems", commands: ["npm run interop -- --systems --write-docs"] },
+  {
+    name: "sim",
+    release: [
+      "--count 300 --servers 1,3,5",
+      "--count 60 --servers 3,5 --detectors fastFailover",
+      "--count 40 --servers 3 --workload reconnects",
+      "--count 40 --servers 3,5 --network mixed --workload recipes",
+      "--count 100 --servers 3,5 --network mixed --workload load --detectors fastFailover",
+    ].map((options) => sim(options, 101)),
+    nightly: [sim(`--servers 1,3,5 ${UNTIL_TIME_IS_UP}`)],
+  },
+  ...[1, 2, 3, 4].map((part) => ({ name: `sim-${part}`, nightly: [sim("--count 5000 --servers 3,5")] })),
   {
     name: "sim-variants",
-    commands: [
-      "npm run sim -- --seed 1 --count 360 --servers 1,3,5 --keep-going",
-      "npm run sim -- --seed 1 --count 1000 --servers 3,5 --detectors fastFailover --keep-going",
-      "OPERATOR_SEEDS=1,20 npm test -- kubernetes/operator",
+    nightly: [
+      sim("--count 1000 --servers 3,5 --detectors fastFailover"),
+      `OPERATOR_SEEDS=${newSeed()},20 npm test -- kubernetes/operator`,
     ],
   },
-  { name: "sim-profiles", commands: [...profileRuns(1, "none"), ...profileRuns(2501, "fastFailover")] },
-  ...[0, 1, 2, 3].map((part) => ({
-    name: `sim-${part + 1}`,
-    commands: [
-      `npm run sim -- --seed ${part * SEEDS_PER_SUITE + 1} --count ${SEEDS_PER_SUITE} --servers 3,5 --keep-going`,
-    ],
-  })),
-  { name: "sim-new-seeds", commands: [`npm run sim -- --servers 1,3,5 ${NEW_SEEDS}`] },
-  { name: "sim-reconnects", commands: [`npm run sim -- --workload reconnects --servers 3,3,3,1,5 ${NEW_SEEDS}`] },
+  { name: "sim-profiles", nightly: ["none", "fastFailover"].flatMap(profileRuns) },
+  { name: "sim-reconnects", nightly: [sim(`--workload reconnects --servers 3,3,3,1,5 ${UNTIL_TIME_IS_UP}`)] },
   {
-    name: "soak-short",
-    commands: [
-      "npm run soak -- --minutes 1 --seed 2 --near-limits",
-      "npm run soak -- --minutes 1 --seed 1 --plant leak",
-      "npm run soak -- --minutes 1 --seed 1 --plant lost-write",
-    ],
+    name: "soak",
+    release: ["npm run soak -- --minutes 1 --seed 2 --near-limits"],
+    nightly: ["npm run soak -- --minutes 60 --near-limits"],
   },
-  { name: "soak", commands: ["npm run soak -- --minutes 60 --near-limits"] },
-  { name: "bench", commands: ["npm run bench -- --write-docs"], needsOwnMachine: true },
+  {
+    name: "soak-defects",
+    nightly: ["leak", "lost-write"].map((defect) => `npm run soak -- --minutes 1 --seed 1 --plant ${defect}`),
+  },
 ];
 
-/** The files that the suites rewrite with `--write-docs`. A change to them does not make a result out of date. */
-export const publishedResults = [
-  "README.md",
-  "benchmarks/results.md",
-  "docs/bench",
-  "docs/reference/performance.md",
-  "docs/reference/powered-by.md",
-  "tests/interop/systems/results.json",
-];
+/** @type {Tier[]} */
+export const tiers = ["release", "nightly", "controls"];
+
+/**
+ * @param {Tier} tier
+ * @returns {Suite[]}
+ */
+export const suitesOf = (tier) =>
+  entries
+    .filter((entry) => tier in entry)
+    .map(({ name, needsOwnMachine, [tier]: commands }) => ({ name, commands, needsOwnMachine }));

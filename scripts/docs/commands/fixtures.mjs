@@ -34,11 +34,11 @@ export const commonRules = [
     when: /\bnpm (test|run (check|docs|packages|node-versions|interop))\b|^\.ci\/run/,
     skip: "covered by .ci/run or the release tests",
   },
-  { when: /^npm run test:release/, skip: "takes hours, and runs this test" },
+  { when: /^npm run test:(release|nightly)/, skip: "takes hours, and runs this test" },
   { when: /^npm run bench\b/, skip: "takes minutes and needs an idle machine" },
   { when: /^npm run soak\b/, skip: "takes minutes; the release tests run it" },
   { when: /^npm run test:platforms/, skip: "takes minutes; the release tests run it" },
-  { when: /^npm run test:kubernetes/, skip: "needs a Kubernetes cluster; the nightly workflow runs it" },
+  { when: /^npm run test:kubernetes/, skip: "needs a Kubernetes cluster; the release tests run it" },
   { when: /^npm install/, skip: "nothing is published yet; npm run packages installs the tarballs" },
 ];
 
@@ -159,10 +159,7 @@ export const fixtures = {
   "docs/internals/releasing.md": {
     given:
       '(cd "$CHECKOUT"; git ls-files tsconfig.json "*package*.json" "scripts/*.mjs" "*/version.ts" "*deploy*" | tar c -T -) | tar x',
-    rules: [
-      { when: /^git /, skip: "publishes a release" },
-      { when: /^npm run release:rehearse/, skip: "covered by the release tests" },
-    ],
+    rules: [{ when: /^git /, skip: "publishes a release" }],
   },
   "SECURITY.md": {
     rules: [{ when: /^npm audit/, skip: "needs npm's advisory service; npm run packages runs it against a local one" }],

@@ -1,0 +1,19 @@
+# Checks the interop tests themselves, on Apache ZooKeeper. tests/interop/lib/apache.mjs sets its version.
+name: Controls
+
+on:
+  push:
+    branches: [main]
+    paths: ["tests/interop/**"]
+  pull_request:
+    paths: ["tests/interop/**"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  suites:
+    uses: ./.github/workflows/suites.yml
+    with:
+      tier: controls
