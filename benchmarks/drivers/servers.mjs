@@ -15,6 +15,7 @@ import {
   goalRows,
   headlineRuns,
   headlineTable,
+  operatorTable,
   otherRows,
   parseRuns,
   plots,
@@ -254,7 +255,7 @@ function writeDocs(runs) {
   const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !key.startsWith("turn."));
   const isEtcd = (row) => row.peer?.role === "etcd";
   const mainRuns = headlineRuns(runs);
-  writeSections(join(root, "README.md"), { headline: readmeTable(runs) });
+  writeSections(join(root, "README.md"), { operators: operatorTable(runs), headline: readmeTable(runs) });
   writeSections(join(docs, "reference", "performance.md"), {
     headline: `${headlineTable(mainRuns)}\n\n${runsWithCaveats(mainRuns)}`,
     plots: writePlots(mainRuns).join("\n\n"),

@@ -13,6 +13,8 @@ const HEADLINES: Headlines = [
   ["failover.killed", "Three servers, pause in writes after the leader is killed, with `fastFailover`"],
   ["failover.hung", "The same after the leader hangs"],
   ["failover.killed.disconnected", "Idle clients of the followers that are disconnected when the leader is killed"],
+  ["zones.2ms.write", "One write at a time through a follower, with 2 ms round trips between the servers"],
+  ["zones.60ms.write", "The same with 60 ms round trips"],
   ["ensemble.500.reads", "Three servers, reads: 500 × 1"],
   ["ensemble.500.writes", "Three servers, writes: 500 × 1"],
   ["ensemble.writes", "Three servers, pipelined writes: 30 × 20"],
@@ -34,11 +36,16 @@ const HEADLINES: Headlines = [
   ["large.memory"],
   ["large.restart"],
 ];
+const OPERATOR_HEADLINES: Headlines = [
+  ["failover.killed.disconnected", "Idle clients of the followers that are disconnected when the leader is killed"],
+  ["failover.killed", "Pause in writes after the leader is killed"],
+  ["failover.hung", "Pause in writes after the leader hangs"],
+  ["zones.2ms.write", "Latency of a write through a follower, across zones (2 ms round trip)"],
+  ["zones.60ms.write", "The same across regions (60 ms round trip)"],
+];
 const README_HEADLINES: Headlines = [
   ["sequential.leader", "One write at a time, through the leader"],
   ["sequential.follower", "One write at a time, through a follower"],
-  ["failover.killed", "Pause in writes after the leader is killed, with `fastFailover`"],
-  ["failover.hung", "The same after the leader hangs"],
   ["ensemble.500.reads", "Reads: 500 connections, one request in flight each"],
   ["ensemble.500.writes", "Writes: the same connections"],
   ["ensemble.reads", "Pipelined reads: 30 connections, 20 requests in flight each"],
@@ -48,8 +55,8 @@ const README_HEADLINES: Headlines = [
 const PROJECTED_CORES = 8;
 
 const threeDigits = (value: number): string => Number(value.toPrecision(3)).toLocaleString("en-US");
-const withUnit = (value: number, unit: string): string =>
-  `${threeDigits(value)}${unit === "ops/s" ? "/s" : ` ${unit}`}`;
+const SUFFIXES: Readonly<Record<string, string>> = { "ops/s": "/s", "%": "%" };
+const withUnit = (value: number, unit: string): string => `${threeDigits(value)}${SUFFIXES[unit] ?? ` ${unit}`}`;
 const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 const runColumn = (runs: readonly Results[]): string[] => (runs.length > 1 ? ["Run"] : []);
 
@@ -88,6 +95,18 @@ export function headlineTable(runs: readonly Results[]): string {
 export function readmeTable(runs: readonly Results[]): string {
   const { candidate, baseline } = columnNames(runs);
   return markdownTable(["Three servers", candidate, baseline, "Ratio"], cellsOf(runs, README_HEADLINES));
+}
+
+/** Formats the results with which the README begins. Its rates are of one request at a time, and are shown as latencies. */
+export function operatorTable(runs: readonly Results[]): string {
+  const { candidate, baseline } = columnNames(runs);
+  const body = OPERATOR_HEADLINES.flatMap(([key, title = key]) => {
+    const row = againstBaseline(runs, key);
+    if (row?.peer === undefined) return [];
+    const format = (value: number) => (row.unit === "ops/s" ? withUnit(1000 / value, "ms") : withUnit(value, row.unit));
+    return [[title, format(row.candidate.median), format(row.peer.spread.median)]];
+  });
+  return markdownTable(["Three servers", candidate, baseline], body);
 }
 
 /** A number of cores, and the CPU time per request of the work that is spread over them. */

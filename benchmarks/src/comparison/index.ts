@@ -1,6 +1,6 @@
 // The comparison with Apache ZooKeeper: benchmark suites, result tables and plots.
 
-export { headlineRuns, headlineTable, projectionTable, readmeTable } from "./headline.ts";
+export { headlineRuns, headlineTable, operatorTable, projectionTable, readmeTable } from "./headline.ts";
 export { replaceBetweenMarks } from "./page.ts";
 export { comparePaired } from "./paired.ts";
 export { drawCurves, drawPlot, plots } from "./plots.ts";

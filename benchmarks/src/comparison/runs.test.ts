@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { microseconds } from "../../../packages/cli/dist/load-generator/index.js";
-import { headlineRuns, headlineTable, projectionTable } from "./headline.ts";
+import { microseconds, milliseconds, opsPerSecond } from "../../../packages/cli/dist/load-generator/index.js";
+import { headlineRuns, headlineTable, operatorTable, projectionTable } from "./headline.ts";
 import { type Results, ResultsCollector, resultsText } from "./results.ts";
 import { combineRuns, describeRuns, parseRuns, rowsOfRuns, runsText } from "./runs.ts";
 import { scales } from "./suite.ts";
@@ -99,6 +99,28 @@ test("a ratio never compares values from different runs", () => {
     [["B", undefined]],
   );
   assert.deepEqual(cellsOf(headlineTable(runs))[1], ["Pipelined reads: 50 × 20", "900 µs", "Not measured", "", "B"]);
+});
+
+test("the table for operators shows a rate as a latency, and only what was measured on both servers", () => {
+  const targets = (["candidate", "baseline"] as const).map((role) => ({ role, name: role }));
+  const about = { date: "2026-01-02", machine: "m", commit: "c", scale: scales.quick };
+  const collector = new ResultsCollector(about, targets);
+  for (const [role, metric] of [
+    ["candidate", milliseconds("failover.killed", "", 90)],
+    ["candidate", milliseconds("failover.hung", "", 2000)],
+    ["baseline", milliseconds("failover.hung", "", 10_000)],
+    ["candidate", opsPerSecond("zones.2ms.write", "", 400)],
+    ["baseline", opsPerSecond("zones.2ms.write", "", 125)],
+  ] as const) {
+    collector.record({ suite: "suite", role, round: 1 }, metric);
+  }
+  assert.deepEqual(
+    cellsOf(operatorTable([collector.results])).map(([, ...values]) => values),
+    [
+      ["2,000 ms", "10,000 ms"],
+      ["2.5 ms", "8 ms"],
+    ],
+  );
 });
 
 test("a metric has one row for each target with which it is compared", () => {
