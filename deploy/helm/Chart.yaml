@@ -2,6 +2,6 @@ apiVersion: v2
 name: vivarium
 description: A Vivarium ensemble (ZooKeeper on Node.js) that scales by dynamic reconfiguration
 type: application
-version: 1.0.0-rc.1
-appVersion: "1.0.0-rc.1"
+version: 1.0.0-rc.2
+appVersion: "1.0.0-rc.2"
 keywords: [zookeeper, coordination]
