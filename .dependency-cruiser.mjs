@@ -28,7 +28,7 @@ const layers = {
     auth: ["config", "tree"],
     backup: ["tree", "storage"],
     "data-files": ["tree", "storage"],
-    "quorum-transport": ["storage"],
+    "quorum-transport": ["storage", "zab"],
     sessions: ["scheduler"],
     connections: ["tree", "scheduler", "metrics", "extensions", "auth", "sessions"],
     requests: ["config", "tree", "scheduler", "metrics", "extensions", "auth", "sessions", "connections"],

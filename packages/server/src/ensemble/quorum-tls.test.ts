@@ -10,6 +10,7 @@ import { escapeBackslashes } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
 import { createEnvironment } from "../service/index.ts";
 import { openHandshakes } from "../tls/index.ts";
+import { aliasOf } from "../zab/index.ts";
 import { configuredMembership } from "./membership/configured-membership.ts";
 import { PeerHandshakes } from "./peer-handshakes.ts";
 
@@ -144,6 +145,21 @@ for (const port of ["election", "quorum"] as const) {
     );
     assert.match(await sendOverTls("bob.pem", firstBytes[port](4)), ACCEPTED);
     assert.match(await sendOverTls("server.pem", firstBytes[port](4)), /not for bob\.example/);
+  });
+}
+
+for (const allowUnlistedServers of ["true", "false"]) {
+  test(`a member that copies its data under its alias is verified as that member, with allowUnlistedServers=${allowUnlistedServers}`, async (t) => {
+    const { sendOverTls } = await openPort(t, "quorum", { "ssl.quorum.allowUnlistedServers": allowUnlistedServers });
+    const sendAliasOf = (id: number, certificate: string) =>
+      sendOverTls(certificate, learnerInfo(aliasOf(id), QuorumPacketType.OBSERVERINFO));
+    assert.match(await sendAliasOf(2, "elsewhere.pem"), ACCEPTED);
+    assert.match(await sendAliasOf(2, "server.pem"), /not for elsewhere\.example/);
+    assert.match(await sendAliasOf(1, "server.pem"), /is this server/);
+    assert.match(
+      await sendAliasOf(4, "server.pem"),
+      allowUnlistedServers === "true" ? ACCEPTED : /not in the membership/,
+    );
   });
 }
 

@@ -8,6 +8,7 @@ import {
   type LogThrottle,
   plainHandshake,
 } from "@vivarium/core/runtime";
+import { aliasOf } from "../zab/index.ts";
 import { AuthExchange } from "./auth-exchange.ts";
 
 export interface ServerIdCheckOptions {
@@ -88,7 +89,10 @@ class ServerIdVerification extends AuthExchange {
     const { offset } = reader;
     const serverId = ID_READERS[this.#options.port](reader);
     reader.offset = offset;
-    if (serverId !== undefined) this.#verify(serverId);
+    if (serverId === undefined) return false;
+    // A member that copies its data from the leader connects under an alias. It must show that member's certificate.
+    const aliased = [...this.#options.members.keys()].find((id) => aliasOf(id) === serverId);
+    this.#verify(aliased ?? serverId);
     return false;
   }
 
