@@ -320,6 +320,17 @@ test("an ensemble member without a client port starts with a warning", () => {
   assert.match(warnings.map(formatProblem).join(), /clientPort: not set, so this member serves no clients/);
 });
 
+test("a missing or unlisted myid causes no warning about the client port, which the server lines have", () => {
+  const text = `dataDir=/zk\n${limits}${ensemble.replaceAll("\n", ";2181\n")}`;
+  for (const id of [undefined, "7"]) {
+    const parse = () => parseConfig({ file: "zoo.cfg", text, myid: { file: "/zk/myid", text: id } });
+    assert.throws(parse, (error: ConfigError) => {
+      assert.deepEqual([error.problems.map(({ key }) => key), error.warnings], [["myid"], []], error.message);
+      return true;
+    });
+  }
+});
+
 test("an invalid server line causes no follow-up errors", () => {
   const myid = { file: "/zk/myid", text: "1" };
   for (const lines of [

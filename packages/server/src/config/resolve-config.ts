@@ -125,12 +125,15 @@ function resolveClientAddress(
   const { clientPort, clientPortAddress } = values;
   const { members } = membership ?? EMPTY_MEMBERSHIP;
   const ownId = members.length === 1 ? members[0]?.id : input.id;
-  const fromLine = (joiner ?? members.find(({ id }) => id === ownId))?.client;
+  const own = joiner ?? members.find(({ id }) => id === ownId);
+  const fromLine = own?.client;
   if (fromLine === undefined) {
-    // If a server line is invalid, the port may be in that line, so it is not reported as missing.
+    // If a server line or myid is invalid, the port may be in this server's line, so it is not reported as missing.
     const isMissing = membership !== undefined && clientPort === undefined && values.secureClientPort === undefined;
     if (isMissing && !given.has("clientPort")) {
-      if (isDistributed(membership, values.standaloneEnabled)) {
+      if (!isDistributed(membership, values.standaloneEnabled)) {
+        reportMissing(input, { key: "clientPort", example: "clientPort=2181" });
+      } else if (own !== undefined) {
         const message = "not set, so this member serves no clients";
         warnings.push({
           file: input.file,
@@ -139,7 +142,7 @@ function resolveClientAddress(
           message,
           hint: "Write clientPort=2181.",
         });
-      } else reportMissing(input, { key: "clientPort", example: "clientPort=2181" });
+      }
     }
     return { clientPort, clientPortAddress };
   }

@@ -545,7 +545,7 @@ test("a server retries without limit while its own host name does not resolve, a
 
 test("a bind error includes advice", async () => {
   for (const [code, expectedAdvice] of [
-    ["EADDRNOTAVAIL", /This machine has no such address/],
+    ["EADDRNOTAVAIL", /This machine has no such address: check that myid/],
     ["EACCES", /Ports below 1024 need privileges/],
     ["EMFILE", /Correct this server's own server\.N line/],
   ] as const) {

@@ -52,7 +52,7 @@ const advice: Readonly<Record<string, string>> = {
   ...Object.fromEntries([...DNS_FAILURE_CODES].map((code) => [code, UNRESOLVED_HOST_ADVICE])),
   EADDRINUSE: "Stop what listens there, or give this server another port in its server.N line, on all servers.",
   EADDRNOTAVAIL:
-    "This machine has no such address: correct its server.N line, or write 0.0.0.0 there, on this server only, to listen on every address.",
+    "This machine has no such address: check that myid is the N of this machine's server.N line, and that the line has the right host. Behind NAT, write 0.0.0.0 there, on this server only, to listen on every address.",
   EACCES: "Ports below 1024 need privileges: choose a different port in its server.N line, on all servers.",
 };
 
