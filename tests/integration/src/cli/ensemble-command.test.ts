@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readdirSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -63,12 +64,18 @@ test("servers can be added and removed while the ensemble runs, and a restart ke
 
   const first = await startEnsemble(t, ...dataDirArgs, "--servers", "1", "--port", `${port}`);
   assert.equal(first.ready, "1 leader");
+  const twice = await runCommand(...dataDirArgs);
+  assert.deepEqual([twice.code, twice.out], [1, ""]);
+  assert.match(twice.err, new RegExp(`^vivarium ensemble: a server is already running on 127.0.0.1:${port}\\. .*\n$`));
   const added = await runCommand("add", ...dataDirArgs);
   assert.match(added.out, /^Done\. Voters: 1, 2;/, added.err);
+  assert.doesNotMatch(added.err, /It needs a new data directory/);
   const unknownMember = await runCommand("remove", "7", ...dataDirArgs);
   assert.match(unknownMember.err, /Server 7 is not a member\. The members are 1, 2\./);
   assert.match((await runCommand("remove", "1", "--yes", ...dataDirArgs)).out, /^Done\. Voters: 2;/);
   await first.stop();
+  assert.doesNotMatch(first.output(), /ENOENT/, "the removed server kept its directory until it had exited");
+  assert.deepEqual(readdirSync(directory).sort(), ["server-2", "super-user"]);
 
   const other = await runCommand(...dataDirArgs, "--servers", "3");
   assert.equal(other.code, 2);

@@ -17,7 +17,7 @@ import { EnsembleProcesses } from "./ensemble-processes.ts";
 import { EnsembleSettings } from "./ensemble-settings.ts";
 
 const JOIN_TIMEOUT_S = 60;
-const EXIT_TIMEOUT_MS = 30_000;
+const START_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 100;
 
 interface Plan {
@@ -39,6 +39,13 @@ export async function ensembleCommand(invocation: Invocation): Promise<number> {
   if (typeof members === "string") {
     terminal.printError(`vivarium ensemble: ${members}\n`);
     return ExitCode.invalidInvocation;
+  }
+  const running = await findRunning(members);
+  if (running !== undefined) {
+    terminal.printError(
+      `vivarium ensemble: a server is already running on ${running.host}. Stop it first, or use another --port and --data-dir.\n`,
+    );
+    return ExitCode.unexpected;
   }
   const settings = new EnsembleSettings(firstPortOf(members), plan.settings);
   const files = await directory.files();
@@ -105,40 +112,37 @@ async function membersToRun(
 
 async function add(directory: EnsembleDirectory, { terminal, run }: Invocation): Promise<number> {
   const members = await directory.members();
-  if (!(await areRunning(members))) return reportNotRunning(directory, terminal);
+  if ((await findRunning(members)) === undefined) return reportNotRunning(directory, terminal);
   const newMember = await directory.join(members);
+  // Until the server serves, `member add` would tell the user how to set it up.
+  const deadlineMs = performance.now() + START_TIMEOUT_MS;
+  while (!(await findRunning([newMember]))?.isServing && performance.now() < deadlineMs) await wait(POLL_INTERVAL_MS);
   const line = `${newMember.id}=${formatServerLine({ ...newMember, role: Role.participant })}`;
   const args = ["add", line, "--when-ready", "--within", String(JOIN_TIMEOUT_S), ...connectionArgs(directory, members)];
   const code = await run(["member", ...args]);
-  if (code !== ExitCode.ok) await removeServerFiles(directory, newMember);
+  if (code !== ExitCode.ok) await directory.leave(newMember.id);
   return code;
 }
 
 async function remove(plan: Plan & { readonly id: number }, { terminal, run }: Invocation): Promise<number> {
   const { directory, id, isForced } = plan;
   const members = await directory.members();
-  if (!(await areRunning(members))) return reportNotRunning(directory, terminal);
+  if ((await findRunning(members)) === undefined) return reportNotRunning(directory, terminal);
   const args = ["remove", String(id), ...(isForced ? ["--yes"] : []), ...connectionArgs(directory, members)];
   const code = await run(["member", ...args]);
-  const removed = members.find((member) => member.id === id);
-  if (code === ExitCode.ok && removed !== undefined) await removeServerFiles(directory, removed);
+  if (code === ExitCode.ok) await directory.leave(id);
   return code;
 }
 
-/** Removes a server's directory. The supervising process notices this and stops the server. */
-async function removeServerFiles(directory: EnsembleDirectory, member: EnsembleMember): Promise<void> {
-  const deleteFiles = await directory.leave(member.id);
-  const deadlineMs = performance.now() + EXIT_TIMEOUT_MS;
-  while ((await areRunning([member])) && performance.now() < deadlineMs) await wait(POLL_INTERVAL_MS);
-  await deleteFiles();
-}
-
-async function areRunning(members: readonly EnsembleMember[]): Promise<boolean> {
-  const probes = hostsOf(members).map((host) => fourLetterWord(host, "srvr"));
-  return Promise.any(probes).then(
-    () => true,
-    () => false,
-  );
+/** Returns the first of these members whose client port answers, if any. */
+async function findRunning(
+  members: readonly EnsembleMember[],
+): Promise<{ host: string; isServing: boolean } | undefined> {
+  const probes = hostsOf(members).map(async (host) => ({
+    host,
+    isServing: /^Mode: /m.test(await fourLetterWord(host, "srvr")),
+  }));
+  return Promise.any(probes).catch(() => undefined);
 }
 
 function reportNotRunning({ path }: EnsembleDirectory, terminal: Terminal): ExitCode {
@@ -178,8 +182,8 @@ function startupBanner({ directory, version, members, pids, httpRows }: BannerOp
     ["connect", `zkCli.sh -server ${hosts}`],
     ["from Node", `import { connect } from "@vivarium/client";  await connect("${hosts}")`],
     ["try", `kill -9 ${[...pids.values()].at(-1)}  # the others keep serving, and it is restarted`],
-    ["members", `vivarium ensemble add --data-dir ${directory.path}  # in another terminal; or remove ID`],
-    ["", `vivarium member list ${connectionArgs(directory, members).join(" ")}`],
+    ["members", `npx vivarium ensemble add --data-dir ${directory.path}  # in another terminal; or remove ID`],
+    ["", `npx vivarium member list ${connectionArgs(directory, members).join(" ")}`],
     ["stop", "Ctrl-C"],
   ];
   const text = rows.map(([name = "", value]) => `  ${name.padEnd(9)}  ${value}`).join("\n");

@@ -6,18 +6,21 @@ import { digestId } from "@vivarium/client/internal";
 import { formatServerLine, Role } from "@vivarium/core/protocol";
 import { FileMode, renameWithRetry } from "@vivarium/core/runtime";
 import { loadConfig } from "@vivarium/server/internal/startup";
+import { hasExitedWithin, serverPidFor } from "../service/server-process.ts";
 
 const HOST = "127.0.0.1";
 /** Offsets from a server's client port to its quorum and election ports. */
 const QUORUM_OFFSET = 1000;
 const ELECTION_OFFSET = 2000;
 const USER = "super";
+const EXIT_TIMEOUT_MS = 30_000;
 
 /**
- * The files of `vivarium ensemble`. A server runs as long as its directory exists, so another process can add or remove
- * a server by creating or renaming a directory.
+ * The files of `vivarium ensemble`. The supervising process polls them, so another process can add a server by creating
+ * its directory, and stop it by creating its `left-N` file.
  *
  *   server-1/zoo.cfg, myid, ...    one directory per server
+ *   left-4                         an empty file, while server 4 is being removed
  *   super-user                     the credentials for membership changes: "super:PASSWORD"
  */
 export class EnsembleDirectory {
@@ -32,8 +35,11 @@ export class EnsembleDirectory {
 
   /** The zoo.cfg of each server, by its id. */
   async files(): Promise<Map<number, string>> {
-    const names = await readdir(this.path).catch(() => []);
-    const ids = names.flatMap((name) => /^server-(\d+)$/.exec(name)?.[1] ?? []).map(Number);
+    const names = await readdir(this.path).catch((): string[] => []);
+    const ids = names
+      .flatMap((name) => /^server-(\d+)$/.exec(name)?.[1] ?? [])
+      .map(Number)
+      .filter((id) => !names.includes(`left-${id}`));
     return new Map(ids.sort((a, b) => a - b).map((id) => [id, join(this.#directoryOf(id), "zoo.cfg")]));
   }
 
@@ -62,6 +68,8 @@ export class EnsembleDirectory {
     const id = Math.max(...members.map((member) => member.id), ...(await this.files()).keys()) + 1;
     const [user = "", password = ""] = (await readFile(this.superUserFile, "utf8")).trim().split(":");
     const newMember = memberAt(id, firstPortOf(members), Role.observer);
+    // An interrupted removal may have left files with this ID.
+    await this.#delete(id);
     // The server starts as soon as its directory appears, so write the files elsewhere and rename.
     const staged = join(this.path, `new-${id}`);
     await this.#write(staged, id, [...members, newMember], digestId(user, password));
@@ -69,11 +77,17 @@ export class EnsembleDirectory {
     return newMember;
   }
 
-  /** Renames a server's directory, which stops it. Returns a function that deletes the files once it has exited. */
-  async leave(id: number): Promise<() => Promise<void>> {
-    const removedDirectory = join(this.path, `left-${id}`);
-    await renameWithRetry(this.#directoryOf(id), removedDirectory);
-    return () => rm(removedDirectory, { recursive: true, force: true });
+  /** Has a server stopped, and deletes its files once it has exited. It still writes to them while it shuts down. */
+  async leave(id: number): Promise<void> {
+    const pid = await serverPidFor(this.#directoryOf(id));
+    await writeFile(join(this.path, `left-${id}`), "", { mode: FileMode.file });
+    if (pid !== undefined) await hasExitedWithin(pid, EXIT_TIMEOUT_MS);
+    await this.#delete(id);
+  }
+
+  async #delete(id: number): Promise<void> {
+    await rm(this.#directoryOf(id), { recursive: true, force: true });
+    await rm(join(this.path, `left-${id}`), { recursive: true, force: true });
   }
 
   #directoryOf(id: number): string {
