@@ -127,6 +127,14 @@ test("ensurePath fails without retrying when the chroot does not exist", async (
   assert.equal(server.ops.length, 2);
 });
 
+test("the error message of a call without a path names only the operation", async () => {
+  const { zk, server, run } = await startHarness();
+  server.responds = false;
+  const call = assert.rejects(zk.multi().delete("/a").commit({ timeoutMs: 50 }), /REQUESTTIMEOUT in multi: /);
+  await run(60);
+  await call;
+});
+
 test("a credential whose addAuth timed out is not sent on the next connection", async () => {
   const { zk, server, run } = await startHarness();
   server.on("auth", () => undefined);

@@ -77,7 +77,7 @@ function labelOf(error: RequestError): string {
 }
 
 function messageOf(label: string, context: ErrorContext): string {
-  const where = context.path === undefined ? context.op : `${context.op} ${context.path}`;
+  const where = context.path ? `${context.op} ${context.path}` : context.op;
   const detail = context.detail === undefined ? "" : `: ${context.detail}`;
   const suffix = context.mayHaveHappened === true ? UNCERTAIN_SUFFIX : "";
   return `${label} in ${where}${detail}${suffix}`;

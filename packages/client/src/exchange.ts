@@ -57,6 +57,8 @@ const OUTPUT_LIMIT_BYTES = 1024 * 1024;
 const MAX_XID = 0x7fffffff;
 const HEADER_BYTES = 12;
 const LOGIN_XID = 0;
+/** The bytes "HTTP", read as the length of a frame. */
+const HTTP_AS_LENGTH = 0x48545450;
 
 /** Keeps the place of an auth packet in the queue. It is never sent as a request. */
 class QueuedCredential extends Request {
@@ -308,6 +310,9 @@ export class Exchange {
 
   /** Returns the ConnectResponse, or undefined if it has not fully arrived. */
   readConnect(): Handshake | undefined {
+    if (this.#frames.peekInt() === HTTP_AS_LENGTH) {
+      throw new ProtocolError("an HTTP server answered, not a ZooKeeper server: use the client port, usually 2181");
+    }
     if (!this.#frames.next()) return undefined;
     const reader = this.#nextReader();
     const { timeOut, sessionId, passwd } = ConnectResponse.read(reader);

@@ -204,7 +204,7 @@ export class RequestQueue {
   #checkDeadline(request: Request, nowMs: number): void {
     if (request.settled) return;
     if (nowMs < request.deadlineMs) this.#noteDeadline(request);
-    else request.fail(timedOut(request, Math.round(nowMs - request.submittedAtMs)));
+    else request.fail(timedOut(request, Math.round(nowMs - request.submittedAtMs), this.inFlight));
   }
 
   /** Removes and returns the requests in flight. The caller must fail them, `resend` them or set `interrupted`. */
@@ -269,9 +269,9 @@ function queueFull(request: Request, limit: number): Error {
   });
 }
 
-function timedOut(request: Request, afterMs: number): () => Error {
+function timedOut(request: Request, afterMs: number, inFlight: number): () => Error {
   const sent = request.xid !== 0;
-  const obstacle = request.isBulk ? "earlier bulk reads filled the connection, or " : "";
+  const obstacle = request.isBulk && inFlight > 0 ? "earlier bulk reads filled the connection, or " : "";
   return () =>
     new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, {
       op: request.operation.name,

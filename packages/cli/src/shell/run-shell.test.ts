@@ -72,7 +72,10 @@ test("a single command fails at once if no server is listening, and waits with -
   const client = { clock, network: new MemoryNetwork({ clock }).host("127.0.0.1") };
   const args = ["--waitforconnection", "--timeout", "200", "127.0.0.1:1", "ls", "/"];
   const waited = await clock.runUntil(runShellWith(args, "", client));
-  assert.match(waited.err, /after \d+ ms.*\nCannot connect to 127.0.0.1:1 \(ECONNREFUSED\)/);
+  assert.match(
+    waited.err,
+    /after \d+ ms, because no server was ready for it\nCannot connect to 127.0.0.1:1 \(ECONNREFUSED\)/,
+  );
   assert.equal((await runShellWith([`127.0.0.1:1,127.0.0.1:2,${server.connectString}`, "ls", "/"])).code, 0);
 });
 

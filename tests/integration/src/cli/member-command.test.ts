@@ -69,6 +69,10 @@ test("list shows each member's state, even if one or most members are down", { t
       [null, "not serving"],
     ],
   );
+
+  const noneUp = await list(servers.hosts(1));
+  assert.equal(noneUp.code, 1);
+  assert.match(noneUp.problems.join(), /^Cannot read the membership, because no server answers: .*ECONNREFUSED/);
 });
 
 test("members are added, removed, promoted, demoted and made leader, and a risky change requires --yes", {
