@@ -29,6 +29,6 @@ function slowFailoverFinding(evidence: string): Finding {
     cause: "If the leader hangs or is partitioned, writes stop for syncLimit ticks.",
     evidence: [evidence],
     remedy:
-      "Once no member is Apache ZooKeeper, set fastFailover=true on every voter and observer, and do a rolling restart. Failover then takes about 2 seconds. See docs/operations/failure-detection.md.",
+      "Once no member is Apache ZooKeeper, set fastFailover=true on every voter and observer, and do a rolling restart. Failover then takes about 2 seconds. If they all have the setting, start those that are down: it applies only once the leader has heard from every member. See docs/operations/failure-detection.md.",
   };
 }
