@@ -36,6 +36,20 @@ test("the ensemble endpoints report server state, metrics, and clients with thei
   assert.equal((await errorOf(await send("DELETE", `/v1/ensemble/clients/${clients[0]?.session}`))).status, 501);
 });
 
+test("clients with equally many ephemeral nodes are listed by session ID, not by their changing expiry times", async (t) => {
+  const { send, server } = await startGateway(t, {}, { time: "real" });
+  const clients = [
+    await server.connect({ sessionTimeoutMs: 40_000 }),
+    await server.connect({ sessionTimeoutMs: 20_000 }),
+  ];
+  for (const zk of clients) await zk.create("/member-", "", { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
+  const listed = (await (await send("GET", "/v1/ensemble/clients?search=/member-")).json()) as Clients;
+  assert.deepEqual(
+    listed.clients.map(({ session }) => session),
+    clients.map(({ session }) => sessionText(session?.id ?? 0n)),
+  );
+});
+
 test("paths from four-letter words are shown only to callers that may list their parents", async (t) => {
   const { send, server } = await startGateway(t, {}, { time: "real" });
   const zk = await server.connect({ auth: [{ scheme: "digest", auth: "anna:pass" }] });

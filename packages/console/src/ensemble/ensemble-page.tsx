@@ -1,5 +1,5 @@
 import { openDialog } from "../components/dialog.tsx";
-import { formatDateTime, formatRelativeTime, formatSize, formatTime } from "../components/format.ts";
+import { formatCount, formatDateTime, formatRelativeTime, formatSize, formatTime } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { request } from "../gateway/request.ts";
@@ -156,7 +156,7 @@ function ServerCard({ server, metrics, version }: ServerCardProps) {
     ["Client address", id === null ? null : (client ?? "unknown")],
     ["Voting", role === null ? null : role === "participant" ? "yes" : "no"],
     ["Last zxid", zxid === null ? null : `0x${zxid.toString(16)}, epoch ${epoch}`],
-    ["Lag", lag === null || state === "leader" ? null : `${formatInteger(lag)} transactions`],
+    ["Lag", lag === null || state === "leader" ? null : formatCount(lag, "transaction")],
     ["Response time", responseTimeMs === null ? null : `${responseTimeMs} ms`],
     [
       "Last contact",

@@ -7,6 +7,8 @@ import type { Series } from "./history.ts";
 const HEIGHT_PX = 130;
 /** The minimum span of the time axis, so that the first samples appear at the right edge. */
 const MIN_SPAN_S = 60;
+/** The distances between grid lines. uPlot's default has 2.5 too, which the label of a count would round to 3. */
+const GRID_STEPS = Array.from({ length: 13 }, (_, power) => [1, 2, 5].map((step) => step * 10 ** power)).flat();
 
 export interface PlotProps {
   readonly title: string;
@@ -99,7 +101,7 @@ function optionsFor(box: HTMLElement, text: (value: number) => string): UPlot.Op
     },
     axes: [
       { ...axis, size: 24, space: 90, values: (_, seconds) => seconds.map((at) => formatTime(at * 1000)) },
-      { ...axis, size: 56, values: (_, values) => values.map(text) },
+      { ...axis, size: 56, incrs: GRID_STEPS, values: (_, values) => values.map(text) },
     ],
     series: [
       {},

@@ -125,7 +125,10 @@ const clients = route({
         ({ session, address: from, ephemerals }) =>
           session.includes(search) || from?.includes(search) === true || ephemerals?.some((path) => visible.has(path)),
       );
-      matched.sort((a, b) => (b.ephemerals?.length ?? 0) - (a.ephemerals?.length ?? 0));
+      // The servers list sessions by expiry time, so rows with equal counts would change places at each refresh.
+      matched.sort(
+        (a, b) => (b.ephemerals?.length ?? 0) - (a.ephemerals?.length ?? 0) || (a.session < b.session ? -1 : 1),
+      );
       const page = matched
         .slice(0, limit)
         .map((client) => ({ ...client, ephemerals: client.ephemerals?.length ?? null }));
