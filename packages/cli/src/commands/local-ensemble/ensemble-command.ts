@@ -35,6 +35,7 @@ export async function ensembleCommand(invocation: Invocation): Promise<number> {
   if (action.name === "add") return add(directory, invocation);
   if (action.name === "remove") return remove({ ...plan, id: action.id }, invocation);
   surviveSignals(terminal);
+  await directory.finishRemovals();
   const members = await membersToRun(directory, line);
   if (typeof members === "string") {
     terminal.printError(`vivarium ensemble: ${members}\n`);
@@ -114,6 +115,7 @@ async function add(directory: EnsembleDirectory, { terminal, run }: Invocation):
   const members = await directory.members();
   if ((await findRunning(members)) === undefined) return reportNotRunning(directory, terminal);
   const newMember = await directory.join(members);
+  terminal.printError(`Starting server ${newMember.id} ...\n`);
   // Until the server serves, `member add` would tell the user how to set it up.
   const deadlineMs = performance.now() + START_TIMEOUT_MS;
   while (!(await findRunning([newMember]))?.isServing && performance.now() < deadlineMs) await wait(POLL_INTERVAL_MS);

@@ -35,12 +35,10 @@ export class EnsembleDirectory {
 
   /** The zoo.cfg of each server, by its id. */
   async files(): Promise<Map<number, string>> {
-    const names = await readdir(this.path).catch((): string[] => []);
-    const ids = names
-      .flatMap((name) => /^server-(\d+)$/.exec(name)?.[1] ?? [])
-      .map(Number)
-      .filter((id) => !names.includes(`left-${id}`));
-    return new Map(ids.sort((a, b) => a - b).map((id) => [id, join(this.#directoryOf(id), "zoo.cfg")]));
+    const { servers, leaving } = await this.#ids();
+    return new Map(
+      servers.filter((id) => !leaving.includes(id)).map((id) => [id, join(this.#directoryOf(id), "zoo.cfg")]),
+    );
   }
 
   /** Returns the membership in the first server's configuration. Empty before the first start. */
@@ -65,11 +63,10 @@ export class EnsembleDirectory {
 
   /** Creates the directory of a new server, which starts as an observer. */
   async join(members: readonly EnsembleMember[]): Promise<EnsembleMember> {
-    const id = Math.max(...members.map((member) => member.id), ...(await this.files()).keys()) + 1;
+    const { servers, leaving } = await this.#ids();
+    const id = Math.max(...members.map((member) => member.id), ...servers, ...leaving) + 1;
     const [user = "", password = ""] = (await readFile(this.superUserFile, "utf8")).trim().split(":");
     const newMember = memberAt(id, firstPortOf(members), Role.observer);
-    // An interrupted removal may have left files with this ID.
-    await this.#delete(id);
     // The server starts as soon as its directory appears, so write the files elsewhere and rename.
     const staged = join(this.path, `new-${id}`);
     await this.#write(staged, id, [...members, newMember], digestId(user, password));
@@ -85,9 +82,21 @@ export class EnsembleDirectory {
     await this.#delete(id);
   }
 
+  /** Deletes the files that an interrupted `leave` has left behind. */
+  async finishRemovals(): Promise<void> {
+    for (const id of (await this.#ids()).leaving) await this.#delete(id);
+  }
+
   async #delete(id: number): Promise<void> {
     await rm(this.#directoryOf(id), { recursive: true, force: true });
     await rm(join(this.path, `left-${id}`), { recursive: true, force: true });
+  }
+
+  /** Returns the IDs that have a directory, in ascending order, and those that are being removed. */
+  async #ids(): Promise<{ servers: number[]; leaving: number[] }> {
+    const names = await readdir(this.path).catch(() => []);
+    const idsOf = (pattern: RegExp) => names.flatMap((name) => pattern.exec(name)?.[1] ?? []).map(Number);
+    return { servers: idsOf(/^server-(\d+)$/).sort((a, b) => a - b), leaving: idsOf(/^left-(\d+)$/) };
   }
 
   #directoryOf(id: number): string {
