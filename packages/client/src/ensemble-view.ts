@@ -10,6 +10,7 @@ import { formatHost, parseConnectString } from "./connect-string.ts";
 import { copyValue } from "./copy-arguments.ts";
 import type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
 import { AbortError, AuthFailedError, NoAuthError, SessionClosedRequireSaslAuthError } from "./errors.ts";
+import { HTTP_PORT_PROBLEM } from "./exchange.ts";
 import { fourLetterWord } from "./four-letter-word.ts";
 import { ARRAY, OBJECT, type OptionTypes, objectWith, POSITIVE, SIGNAL, STRING } from "./known-options.ts";
 import { locateMembers } from "./locate-members.ts";
@@ -220,6 +221,7 @@ async function queryServer(target: QueryTarget, options: QueryOptions): Promise<
         problem: "it closed the connection; check the TLS options and the port",
       };
     }
+    if (response.startsWith("HTTP/")) return { ...unreachable, responseTimeMs, problem: HTTP_PORT_PROBLEM };
     if (mode === undefined) return { ...unreachable, state: "not serving", responseTimeMs, problem: response.trim() };
     return {
       state: mode,

@@ -59,6 +59,7 @@ const HEADER_BYTES = 12;
 const LOGIN_XID = 0;
 /** The bytes "HTTP", read as the length of a frame. */
 const HTTP_AS_LENGTH = 0x48545450;
+export const HTTP_PORT_PROBLEM = "an HTTP server answered, not a ZooKeeper server: use the client port, usually 2181";
 
 /** Keeps the place of an auth packet in the queue. It is never sent as a request. */
 class QueuedCredential extends Request {
@@ -311,7 +312,7 @@ export class Exchange {
   /** Returns the ConnectResponse, or undefined if it has not fully arrived. */
   readConnect(): Handshake | undefined {
     if (this.#frames.peekInt() === HTTP_AS_LENGTH) {
-      throw new ProtocolError("an HTTP server answered, not a ZooKeeper server: use the client port, usually 2181");
+      throw new ProtocolError(HTTP_PORT_PROBLEM);
     }
     if (!this.#frames.next()) return undefined;
     const reader = this.#nextReader();

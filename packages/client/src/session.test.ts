@@ -187,7 +187,8 @@ test("a session is resumed with its id, password and last zxid", async () => {
 const badServers = [
   { greets: "closes", expected: /closed the connection before granting a session: .*require TLS.* zxid 0x/ },
   { greets: "hangs", expected: /no session granted within 2000 ms \(hostTimeoutMs\)/ },
-  { greets: "garbage", expected: /an HTTP server answered, not a ZooKeeper server/ },
+  { greets: "garbage", expected: /frame of \d+ bytes; the limit \(maxReplyBytes\)/ },
+  { greets: "http", expected: /an HTTP server answered, not a ZooKeeper server/ },
 ] as const;
 for (const { greets, expected } of badServers) {
   test(`a bad handshake (${greets}) is reported and retried with backoff`, async () => {

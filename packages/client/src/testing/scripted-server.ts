@@ -47,7 +47,7 @@ export class ScriptedServer {
   /** The zxid to put in responses. */
   zxid = 0;
   /** How to respond to a connect request. */
-  handshake: "grants" | "expires" | "hangs" | "closes" | "closesBehind" | "garbage" = "grants";
+  handshake: "grants" | "expires" | "hangs" | "closes" | "closesBehind" | "garbage" | "http" = "grants";
   readOnly = false;
   /** The response to the four-letter word `isro`. */
   isro = "rw";
@@ -125,6 +125,9 @@ export class ScriptedServer {
         else connection.sendConnectResponse(this.#timeoutMs, this.#nextSession++, this.readOnly);
         return;
       case "garbage":
+        connection.writeRaw(new TextEncoder().encode("SSH-2.0-OpenSSH\r\n"));
+        return;
+      case "http":
         connection.writeRaw(new TextEncoder().encode("HTTP/1.1 400 Bad Request\r\n\r\n"));
         return;
       case "expires":

@@ -1,7 +1,10 @@
 // Tests `vivarium member` against server processes.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -73,6 +76,12 @@ test("list shows each member's state, even if one or most members are down", { t
   const noneUp = await list(servers.hosts(1));
   assert.equal(noneUp.code, 1);
   assert.match(noneUp.problems.join(), /^Cannot read the membership, because no server answers: .*ECONNREFUSED/);
+
+  const http = createServer().listen(0, "127.0.0.1");
+  t.after(() => http.close());
+  await once(http, "listening");
+  const wrongPort = await list(`127.0.0.1:${(http.address() as AddressInfo).port}`);
+  assert.match(wrongPort.problems.join(), /because no server answers: an HTTP server answered/);
 });
 
 test("members are added, removed, promoted, demoted and made leader, and a risky change requires --yes", {
