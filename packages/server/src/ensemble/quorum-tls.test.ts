@@ -163,6 +163,13 @@ for (const allowUnlistedServers of ["true", "false"]) {
   });
 }
 
+test("an alias does not stand for a member on the election port, or if another member has it as its ID", async (t) => {
+  const election = await openPort(t, "election", { "ssl.quorum.allowUnlistedServers": "false" });
+  assert.match(await election.sendOverTls("elsewhere.pem", firstBytes.election(aliasOf(2))), /not in the membership/);
+  const quorum = await openPort(t, "quorum", { [`server.${aliasOf(2)}`]: "bob.example:2889:3889" });
+  assert.match(await quorum.sendOverTls("elsewhere.pem", learnerInfo(aliasOf(2))), /not for bob\.example/);
+});
+
 test("observers are verified too, and no other packet may come before the server ID", async (t) => {
   const { sendOverTls } = await openPort(t, "quorum");
   assert.match(await sendOverTls("elsewhere.pem", learnerInfo(2, QuorumPacketType.OBSERVERINFO)), ACCEPTED);

@@ -90,10 +90,15 @@ class ServerIdVerification extends AuthExchange {
     const serverId = ID_READERS[this.#options.port](reader);
     reader.offset = offset;
     if (serverId === undefined) return false;
-    // A member that copies its data from the leader connects under an alias. It must show that member's certificate.
-    const aliased = [...this.#options.members.keys()].find((id) => aliasOf(id) === serverId);
-    this.#verify(aliased ?? serverId);
+    this.#verify(this.#ownerOf(serverId));
     return false;
+  }
+
+  /** A member that copies its data connects to the quorum port under an alias. It must show that member's certificate. */
+  #ownerOf(serverId: number): number {
+    const { port, members } = this.#options;
+    if (port !== "quorum" || members.has(serverId)) return serverId;
+    return [...members.keys()].find((id) => aliasOf(id) === serverId) ?? serverId;
   }
 
   #verify(serverId: number): void {
