@@ -47,9 +47,5 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      # The chart and S3 suites install Helm and SeaweedFS from conda-forge.
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run

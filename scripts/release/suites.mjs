@@ -13,7 +13,7 @@ import { randomInt } from "node:crypto";
  * @property {string} name
  * @property {string[]} [release] A bounded run with fixed seeds. Together, these must fit into two hours on two cores.
  * @property {string[]} [nightly] The long form, with new seeds.
- * @property {string[]} [controls] The same tests with none of Vivarium's code, which shows that the tests are right.
+ * @property {string[]} [controls] The same tests of third-party software on Apache's server, which show that the tests are right.
  * @property {boolean} [needsOwnMachine]
  */
 
@@ -35,7 +35,7 @@ const shortCrashRuns = [
 ];
 
 /** The interop suites that run only third-party software if the server is Apache's. */
-const CONTROLLED = "java,curator,zkcli,kazoo,c,cli_mt,go,node-zookeeper-client,zookeeper,bindings";
+const CONTROLLED = "java,curator,zkcli,kazoo,c,cli_mt,go,node-zookeeper-client,zookeeper";
 /** The interop suites that have their own entry. */
 const SEPARATE = "ensembles,drills,mixed";
 
@@ -65,6 +65,7 @@ const entries = [
         "simulation/dist/{kubernetes,load,scenarios}",
       ].join(" ")}`,
       "CONTRACT='regions, unequal' npm run test:integration -- contract/progress",
+      "CONTRACT='^Mutex .*TreeCache, with |^AtomicLong .*4 killed, short.*request .[05]:' npm run test:integration -- contract/neighbours",
     ],
     nightly: ["npm run test:integration"],
   },
@@ -77,10 +78,14 @@ const entries = [
   },
   {
     name: "interop",
-    release: [`npm run interop -- --against vivarium --except ${SEPARATE},keeper,outage,unresponsive,differential`],
+    release: [
+      `SEED=1 npm run interop -- --against vivarium --except ${SEPARATE},keeper,outage,unresponsive,differential`,
+      "npm run interop -- --only differential --grep '^scenario'",
+    ],
     nightly: [
       `npm run interop -- --long --against vivarium --only ${CONTROLLED}`,
-      `npm run interop -- --long --except ${CONTROLLED},${SEPARATE}`,
+      `SEED=${newSeed()} npm run interop -- --long --except ${CONTROLLED},${SEPARATE}`,
+      `node tests/interop/differential/run.mjs --seed ${newSeed()} --seeds 10`,
     ],
     controls: [`npm run interop -- --long --against apache --only ${CONTROLLED}`],
   },
