@@ -232,7 +232,7 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
   },
   // No caller can release a lock that its session does not hold.
   "DELETE /v1/locks/*": { rule: client, inSession: true, url: nodeUrl("/v1/locks"), status: 409, refusedStatus: [410] },
-  "GET /v1/recipes/*": { rule: reader, url: nodeUrl("/v1/recipes"), reveals: [CHILD], refusedStatus: [200] },
+  "GET /v1/recipes/*": { rule: reader, url: nodeUrl("/v1/recipes", "/group"), reveals: [CHILD], refusedStatus: [200] },
   // The tests of the gateway cover these two with services and queues.
   "GET /v1/services/*": { rule: client, url: nodeUrl("/v1/services") },
   "POST /v1/redrive/*": { rule: client, url: nodeUrl("/v1/redrive", "?name=dead-0000000000"), status: 409 },
@@ -372,6 +372,8 @@ class ProtectedNodes {
       victim.create(node, DATA, { acl: PROTECTED_ACL }),
       victim.create(`${node}/lock`, "", { acl: PROTECTED_ACL }),
       victim.create(`${node}/${CHILD}`, "", { acl: PROTECTED_ACL, mode: CreateMode.EPHEMERAL }),
+      victim.create(`${node}/group`, "", { acl: PROTECTED_ACL }),
+      victim.create(`${node}/group/${CHILD}`, "", { acl: PROTECTED_ACL, mode: CreateMode.EPHEMERAL }),
       victim.exists(`${node}/${CHILD}`, { watch: () => {} }),
     ]);
     this.#fixture = { parent, node, victim: `0x${sessionHex(victim.session.id ?? 0n)}` };
