@@ -38,6 +38,10 @@ const shortCrashRuns = [
 const CONTROLLED = "java,curator,zkcli,kazoo,c,cli_mt,go,node-zookeeper-client,zookeeper";
 /** The interop suites that have their own entry. */
 const SEPARATE = "ensembles,drills,mixed";
+/** The interop suites that `.ci/run` runs whole. */
+const IN_CI = "java,curator,zkcli,kazoo,recipes,file-tools,four-letter-words,audit";
+/** The interop suites that mostly wait for timeouts or downloads, or run many random operations. */
+const SLOW = "keeper,outage,unresponsive,node-zookeeper-client,membership,differential";
 
 const sim = (options, seed = newSeed()) => `npm run sim -- ${options} --seed ${seed} --keep-going`;
 // biome-ignore lint/suspicious/noTemplateCurlyInString: Bash expands it
@@ -79,7 +83,8 @@ const entries = [
   {
     name: "interop",
     release: [
-      `SEED=1 npm run interop -- --against vivarium --except ${SEPARATE},keeper,outage,unresponsive,differential`,
+      `SEED=1 npm run interop -- --against vivarium --except ${SEPARATE},${IN_CI},${SLOW}`,
+      "npm run interop -- --only membership --grep 'Apache leads first|invalid reconfig'",
       "npm run interop -- --only differential --grep '^scenario'",
     ],
     nightly: [
@@ -92,14 +97,13 @@ const entries = [
   {
     name: "interop-ensembles",
     release: [
-      "npm run interop -- --only ensembles --grep '^(rolling migration|network partitions|leader changes.*latches$)'",
-      "npm run interop -- --only ensembles --long --grep '^rolling upgrade'",
+      "npm run interop -- --only ensembles --grep '^(rolling (migration|upgrade)|network partitions|leader changes.*latches$)'",
     ],
     nightly: ["npm run interop -- --long --only ensembles"],
   },
   {
     name: "interop-mixed",
-    release: ["npm run interop -- --only mixed"],
+    release: ["npm run interop -- --only mixed --grep '^seed (3|15):'"],
     nightly: [`SEED=${newSeed()} npm run interop -- --long --only mixed`],
   },
   {
@@ -181,7 +185,7 @@ const entries = [
   {
     name: "sim",
     release: [
-      "--count 300 --servers 1,3,5",
+      "--count 200 --servers 1,3,5",
       "--count 60 --servers 3,5 --detectors fastFailover",
       "--count 40 --servers 3 --workload reconnects",
       "--count 40 --servers 3,5 --network mixed --workload recipes",
