@@ -7,6 +7,7 @@ const JAAS = { file: "jaas.conf", text: 'Server { DigestLoginModule required use
 const SASL = "java.security.auth.login.config=jaas.conf\n";
 const TLS = "secureClientPort=2281\nssl.keyStore.location=a.p12\n";
 const MEMBERS = "initLimit=5\nsyncLimit=2\nserver.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\n";
+const ONE_MEMBER = "initLimit=5\nsyncLimit=2\nstandaloneEnabled=false\nserver.1=a:1:2\n";
 const PROVIDER = "org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
 
 function check(environment: Record<string, string>, lines = "", directories: readonly string[] = []) {
@@ -26,6 +27,7 @@ function check(environment: Record<string, string>, lines = "", directories: rea
 
 const REFUSED: readonly [name: string, value: string, providing: string, lacking?: string][] = [
   ["ZOOKEEPER_SERVERS", "a:2888:3888;b:2888:3888;c:2888:3888:observer", MEMBERS],
+  ["ZOOKEEPER_SERVERS", "a:2888:3888;b:2888:3888;c:2888:3888", MEMBERS, ONE_MEMBER],
   ["ZOOKEEPER_SERVER_ID", "2", "", MEMBERS],
   ["ZOOKEEPER_GROUPS", "1:2:3", `${MEMBERS}group.1=1:2:3`, MEMBERS],
   ["ZOOKEEPER_WEIGHTS", "1;1;0", `${MEMBERS}group.1=1:2:3\nweight.3=0`, MEMBERS],

@@ -277,6 +277,26 @@ for (const { reason, name, options, timeOut = 30_000, withinMs, act } of notKept
   });
 }
 
+test("a connection stays held if the next leader fails before it serves", async () => {
+  let latencyMs = 0;
+  const started = await start({ servers: 5, latencyMs: () => latencyMs });
+  const { ensemble, leader, first } = started;
+  const client = await ensemble.client(first, SESSION);
+  await ensemble.run(1000);
+  const elections = () => first.logs.records.filter(({ message }) => message === "elected");
+  const before = elections().length;
+  latencyMs = 20;
+  await leader.kill();
+  await ensemble.until("the next leader is elected", () => elections().length > before);
+  assert.equal(first.role, null);
+  await ensemble.member(Number(elections().at(-1)?.fields["leader"])).kill();
+  latencyMs = 0;
+  await untilNextLeader(started);
+  assert.equal(await client.outcome(setData("/n", "x")), "OK");
+  assert.deepEqual(countsOf(first), { kept: 1 });
+  await ensemble.end();
+});
+
 test("a leader whose followers have timed out holds no connection", async () => {
   const { ensemble, leader, admin } = await start();
   ensemble.isolate(leader);
