@@ -164,6 +164,7 @@ for (const backMs of [500, 20_000, 4 * MINUTE_MS]) {
     await job.stop();
     assert.equal(job.ticks.length - before, 2);
     assert.equal(clockWarnings(machine).length, backMs > 1000 ? 1 : 0);
+    for (const warning of clockWarnings(machine)) assert.match(warning, /no tick runs until then/);
   });
 }
 

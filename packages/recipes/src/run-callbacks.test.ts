@@ -91,17 +91,3 @@ for (const name of ["Mutex", "ReadWriteLock", "Semaphore", "MultiLock", "DoubleB
     assert.deepEqual([(stop as AbortSignal).aborted, getEventListeners(signal, "abort")], [false, []]);
   });
 }
-
-recipeTest("a call that stops on its signal does not exclude the service instance", async ({ zk }) => {
-  const discovery = new recipes.ServiceDiscovery(zk, PATH);
-  for (const id of ["a", "b"]) await discovery.register({ name: "api", id });
-  const provider = discovery.service("api", { maxErrors: 1 });
-  const controller = new AbortController();
-  const call = (_: unknown, stop: AbortSignal): void => {
-    controller.abort();
-    stop.throwIfAborted();
-  };
-  await assert.rejects(provider.run(call, { signal: controller.signal }), { name: "AbortError" });
-  assert.notEqual(provider.pick().id, provider.pick().id);
-  await zk.close();
-});

@@ -142,6 +142,29 @@ recipeTest("a failing instance is excluded temporarily, unless all instances are
   await Promise.all(registrations.map((registration) => registration.close()));
 });
 
+for (const [title, errorOf, isExcluded] of [
+  ["the reason of its signal", (reason: unknown) => reason, false],
+  ["an error that its signal has caused", (cause: unknown) => new Error("aborted", { cause }), false],
+  ["an unrelated error", () => new Error("connection refused"), true],
+] as const) {
+  recipeTest(
+    `a cancelled call that throws ${title} ${isExcluded ? "excludes" : "keeps"} the instance`,
+    async ({ zk }) => {
+      const discovery = new ServiceDiscovery(zk, "/services");
+      for (const id of ["a", "b"]) await discovery.register({ name: "api", id });
+      const provider = discovery.service("api", { maxErrors: 1 });
+      const controller = new AbortController();
+      const call = (_: unknown, stop: AbortSignal): never => {
+        controller.abort();
+        throw errorOf(stop.reason);
+      };
+      await assert.rejects(provider.run(call, { signal: controller.signal }));
+      assert.deepEqual([provider.pick().id, provider.pick().id].sort(), [isExcluded ? "b" : "a", "b"]);
+      await zk.close();
+    },
+  );
+}
+
 test("strategies", () => {
   const instance = (id: string): ServiceInstance<{ zone: string }> =>
     ({ id, payload: { zone: id.slice(0, 2) } }) as ServiceInstance<{ zone: string }>;
