@@ -77,6 +77,37 @@ test("a caller whose session cannot be confirmed gets no four-letter word output
   await assert.rejects(servers.metrics(closed), { status: 503 });
 });
 
+for (const [title, clientPort, expectedIds] of [
+  ["also the servers in the connect string, if a member's address is unknown", "", [7, 8, null]],
+  ["only the last known members, if their addresses are known", ";1", [7, 8]],
+] as const) {
+  test(`a gateway that cannot read the membership shows ${title}`, async (t) => {
+    const { server } = await startGateway(t, {}, { time: "real" });
+    const publicText = `server.7=127.0.0.1:2887:3887${clientPort}\nserver.8=127.0.0.1:2888:3888;2\nversion=1`;
+    const ownMembership = () => ({ serverId: 9, publicText });
+    const servers = new Servers({ connectString: server.connectString, tls: undefined, now: () => 0, ownMembership });
+    const zk = await server.connect();
+    await zk.close();
+    const view = await servers.view(zk);
+    assert.deepEqual([view.membership, view.servers.map(({ id }) => id)], ["lastKnown", expectedIds]);
+  });
+}
+
+test("a last known member that has stopped keeps the time of its last response", async (t) => {
+  const { server } = await startGateway(t, {}, { time: "real" });
+  const publicText = `server.7=127.0.0.1:2887:3887;${server.port}\nversion=1`;
+  const ownMembership = () => ({ serverId: 7, publicText });
+  const servers = new Servers({ connectString: server.connectString, tls: undefined, now: () => 0, ownMembership });
+  const zk = await server.connect();
+  await zk.close();
+  const [before] = (await servers.view(zk)).servers;
+  await server.kill();
+  servers.invalidate(zk);
+  const [after] = (await servers.view(zk)).servers;
+  assert.deepEqual([before?.state, after?.state], ["standalone", "no answer"]);
+  assert.equal(after?.lastContactMs, before?.lastContactMs);
+});
+
 test("server paths are translated for a chroot, and paths outside it are hidden", () => {
   const servers = new Servers({ connectString: "localhost:2181/app", tls: undefined, now: () => 0 });
   assert.deepEqual([servers.toServerPath("/"), servers.toServerPath("/a")], ["/app", "/app/a"]);

@@ -64,6 +64,13 @@ const contenders: readonly [
     1,
     (zk, holder) => new LeaderSelector(zk, "/r", { holder, format: "kazoo" }).campaign(),
   ],
+  [
+    "an election whose leader has a lock's name, as with Curator's LeaderSelector,",
+    "election",
+    1,
+    (zk, holder) =>
+      holder === "a" ? new Mutex(zk, "/r", { holder }).acquire() : new LeaderSelector(zk, "/r", { holder }).campaign(),
+  ],
   ...(["curator", "kazoo", "zookeeper", "go"] as const).map((format): (typeof contenders)[number] => [
     `a mutex in the format ${format}`,
     "lock",
@@ -249,6 +256,15 @@ for (const [title, deadPath, open] of queues) {
     assert.deepEqual(await viewOf(fixture, deadPath), view);
   });
 }
+
+test("an item of a delay queue is shown as delayed, with its due time", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  const dueMs = zk.environment.clock.wallMs() + 3_600_000;
+  await new DelayQueue(zk, "/q", OPTIONS).put("later", { delayMs: 3_600_000 });
+  const { waiting, delayed } = await viewOf(fixture, "/q");
+  assert.deepEqual([waiting.total, delayed.items.map((item) => [item["id"], item["dueMs"]])], [0, [[null, dueMs]]]);
+});
 
 const zookeeperFormat: Open = (zk, options) =>
   withPut(new Queue(zk, "/q", { ...options, format: "zookeeper" }), (q, value) => q.put(value));
