@@ -3,7 +3,9 @@
 
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
+import { once } from "node:events";
 import { mkdir, writeFile } from "node:fs/promises";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -292,4 +294,15 @@ test("doctor and member list find the stalled disk of an idle member at their fi
       assert.equal(code, 1);
     });
   }
+});
+
+test("a leader that still answers srvr but creates no session is reported as having no quorum", async (t) => {
+  const leader = createServer((socket) => {
+    socket.on("error", () => {});
+    socket.once("data", (bytes) => socket.end(String(bytes).startsWith("srvr") ? "Zxid: 0x1\nMode: leader\n" : ""));
+  }).listen(0, "127.0.0.1");
+  t.after(() => leader.close());
+  await once(leader, "listening");
+  const diagnosis = await examine(`127.0.0.1:${(leader.address() as AddressInfo).port}`, "--timeout", "5000");
+  assert.deepEqual([diagnosis.code, kindsOf(diagnosis)], [1, ["no-quorum"]]);
 });

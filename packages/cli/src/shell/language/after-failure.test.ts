@@ -89,10 +89,15 @@ for (const { title, created, lines } of OUTCOMES) {
   }
 }
 
-test("without a session, only an invalid set ends the script", async (t) => {
-  assert.deepEqual((await run(t, ["close", "set -b /a !", "connect", "create /a"])).created, [[], []]);
-  assert.deepEqual((await run(t, ["close", "set -v 0 /a x", "connect", "create /a"])).created, [["/a"], []]);
-});
+for (const [invalid, valid] of [
+  ["set -b /a !", "set -v 0 /a x"],
+  ["addWatch /a/", "addWatch /a"],
+] as const) {
+  test(`without a session, ${invalid} ends the script, but ${valid} does not`, async (t) => {
+    assert.deepEqual((await run(t, ["close", invalid, "connect", "create /a"])).created, [[], []]);
+    assert.deepEqual((await run(t, ["close", valid, "connect", "create /a"])).created, [["/a"], []]);
+  });
+}
 
 test("redo counts comments and blank lines, but not empty lines, as in zkCli", async (t) => {
   const lines = ["# comment", "", " ", "create -s /a", "create -s /b", "create -s /c", "redo 2"];

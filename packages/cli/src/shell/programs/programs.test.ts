@@ -66,16 +66,24 @@ test("a missing program is reported with exit code 127", async () => {
   assert.match(err, /Cannot run no-such-program/);
 });
 
-for (const [name, newline] of Object.entries({ LF: "\n", CRLF: "\r\n" })) {
-  test(`edit runs an editor whose path is quoted, and saves the data without its trailing ${name}`, async (t) => {
+for (const [variable, name, newline] of [
+  ["VISUAL", "LF", "\n"],
+  ["EDITOR", "CRLF", "\r\n"],
+] as const) {
+  test(`edit runs the quoted path in ${variable}, and saves the data without its trailing ${name}`, async (t) => {
     const editor = join(folder, "my editor.cjs");
     await writeFile(editor, `require("fs").appendFileSync(process.argv[2], ${JSON.stringify(` and more${newline}`)});`);
-    const before = process.env["VISUAL"];
-    process.env["VISUAL"] = `"${process.execPath}" "${editor}"`;
-    t.after(() => {
-      if (before === undefined) delete process.env["VISUAL"];
-      else process.env["VISUAL"] = before;
-    });
+    const command = `"${process.execPath}" "${editor}"`;
+    // With this PATH, a fallback to vi fails instead of waiting for input.
+    const variables = { PATH: folder, VISUAL: "", EDITOR: "no-such-editor", [variable]: command };
+    for (const [key, value] of Object.entries(variables)) {
+      const before = process.env[key];
+      process.env[key] = value;
+      t.after(() => {
+        if (before === undefined) delete process.env[key];
+        else process.env[key] = before;
+      });
+    }
     const { out } = await runShellScript(server, [
       `create /text-${name} old`,
       `edit /text-${name}`,
