@@ -193,7 +193,7 @@ export const dataSteps = {
     await open(page, gateway, "/nodes/links");
     await page.getByRole("link", { name: "Locks", exact: true }).click();
     await region(page, "/elsewhere").waitFor();
-    assert.equal(await page.getByText("Deadlock:").count(), 0);
+    assert.equal(await page.getByText(/Deadlock:|its cycle/).count(), 0);
     await button(page, "Only below the selected node").click();
     await page.getByText("No locks were found.").waitFor();
   },

@@ -3,7 +3,13 @@
 import assert from "node:assert/strict";
 import { createSampleData } from "../../../examples/sample-data.mjs";
 import { CreateMode, text } from "../../../packages/client/dist/index.js";
-import { LeaderLatch, LeaderSelector, Queue, Semaphore } from "../../../packages/recipes/dist/index.js";
+import {
+  LeaderLatch,
+  LeaderSelector,
+  Queue,
+  Semaphore,
+  ServiceDiscovery,
+} from "../../../packages/recipes/dist/index.js";
 import { recipePartners } from "../clients.mjs";
 import { Partner } from "../recipes/partner.mjs";
 import { assertAccessible, button, confirm, open, region } from "./helpers.mjs";
@@ -68,6 +74,36 @@ export const recipeSteps = {
     await rowWith(election, "leader", "worker-2");
   },
 
+  async "an instance is shown with the address and the ports that it has"({ page, gateway, connectClient }) {
+    const discovery = new ServiceDiscovery(await connectClient(), "/endpoints");
+    const instances = {
+      "[fd00::1]:80": { address: "fd00::1", port: 80 },
+      "tls.example:443 (TLS)": { address: "tls.example", sslPort: 443 },
+      "both.example:80, TLS 443": { address: "both.example", port: 80, sslPort: 443 },
+    };
+    for (const instance of Object.values(instances)) await discovery.register({ name: "api", ...instance });
+    await open(page, gateway, "/nodes/endpoints/api");
+    await rowWith(region(page, "Service"), "both.example");
+    const links = region(page, "Service").getByRole("link", { name: /fd00|example/ });
+    assert.deepEqual((await links.allTextContents()).sort(), Object.keys(instances).sort());
+  },
+
+  async "a running item is shown although its consumer has just left"({ page, gateway, connectClient }) {
+    const queue = new Queue(await connectClient(), "/abandoned", { codec: text });
+    await queue.put("left behind");
+    await queue.take();
+    // The gateway sends this if the lock is deleted between listing and reading it.
+    await page.route(/\/v1\/recipes\/abandoned/, async (route) => {
+      const json = await (await route.fetch()).json();
+      json.recipe.running.items[0].consumer = null;
+      await route.fulfill({ json });
+    });
+    await open(page, gateway, "/nodes/abandoned");
+    await showItems(page, 1, "running");
+    await rowWith(region(page, "Queue"), "left behind");
+    await page.unrouteAll({ behavior: "ignoreErrors" });
+  },
+
   async "a dead item is retried or deleted, but not in a read-only console"({
     page,
     gateway,
@@ -102,7 +138,9 @@ export const recipeSteps = {
     ]) {
       await open(page, gateway, route);
       const link = region(page, name).getByRole("link", { name: /127\.0\.0\.1:\d+$/ });
-      const address = (await link.textContent()).split(/\s/).at(-1);
+      const words = (await link.textContent()).split(/\s/);
+      const address = words.pop();
+      if (name === "Details") assert.deepEqual(words, [session]);
       await link.click();
       await region(page, "Session").getByRole("heading", { name: session }).waitFor();
       await region(page, "Session").getByText(`Client: ${address}`).waitFor();
