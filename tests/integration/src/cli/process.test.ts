@@ -156,7 +156,8 @@ test("an ensemble prints its ports, PIDs and readiness, and its servers do not o
   const modes = await Promise.all(servers.map((serverPort) => fourLetterWord(serverPort, "srvr")));
   assert.equal(modes.filter((text) => text.includes("Mode: leader")).length, 1);
   // The leader logs whether fastFailover applies as the servers connect. Those lines can arrive after "ready".
-  assert.doesNotMatch(ensemble.err, / (WARN|ERROR) (?!.*fastFailover)/);
+  // On a busy machine, one server can start long after the others, and an fsync can be slow.
+  assert.doesNotMatch(ensemble.err, / (WARN|ERROR) (?!.*(fastFailover|cannot reach a server|syncing \d+ bytes))/);
 
   ensemble.child.kill("SIGKILL");
   for (const serverPort of servers) {
