@@ -72,6 +72,11 @@ function local(...args) {
   if (status !== 0) fail(`local-kubernetes.sh ${args[0]} failed`, 1);
 }
 
+// Without these listeners, a signal during the image build would skip the exit handler and leave the cluster running.
+const interruption = new AbortController();
+setMaxListeners(0, interruption.signal);
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => interruption.abort());
+
 const image = values.image ?? "vivarium:test";
 const s3Image = values["s3-image"] ?? (isLocal ? "localhost/seaweedfs:local" : "docker.io/chrislusf/seaweedfs:4.18");
 if (isLocal) {
@@ -105,9 +110,6 @@ await build({ ...forNode, entryPoints: [join(root, "tests/kubernetes/dist/agent/
 const chart = join(mkdtempSync(join(logFolder, "chart-")), "helm");
 cpSync(join(root, "deploy", "helm"), chart, { recursive: true });
 
-const interruption = new AbortController();
-setMaxListeners(0, interruption.signal);
-for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => interruption.abort());
 const results = await runScenarios({
   environment: { cluster, chart, image, s3Image, agentFile },
   // The pauses mean little without the DNS cache, so it is verified whenever they are measured.
