@@ -111,10 +111,24 @@ const entries = [
     release: ["npm run interop -- --only drills --grep '^departures|sample'"],
     nightly: ["npm run interop -- --long --only drills"],
   },
-  { name: "kubernetes", ...inBothTiers("npm run test:kubernetes"), needsOwnMachine: true },
   {
+    name: "kubernetes",
+    release: [
+      "npm run test:kubernetes -- --leader highest --only scaling,restarts,quorum-lost,maintenance,backup-volume",
+    ],
+    nightly: ["npm run test:kubernetes"],
+    needsOwnMachine: true,
+  },
+  {
+    // Each system and each scenario runs at least once.
     name: "systems",
-    release: ["npm run interop -- --systems --on three --scenarios lifecycle"],
+    release: [
+      "kafka --on three --scenarios lifecycle,crashes,migration",
+      "hbase --on three --scenarios lifecycle,membership",
+      "solr,patroni --on three --scenarios security",
+      "bookkeeper,pulsar --on three --scenarios membership",
+      "clickhouse --on one --scenarios lifecycle",
+    ].map((options) => `npm run interop -- --systems --only ${options}`),
     nightly: ["npm run interop -- --systems --on one,three"],
     controls: ["npm run interop -- --systems --on apache"],
   },
