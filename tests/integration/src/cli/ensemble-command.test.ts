@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -77,11 +78,18 @@ test("servers can be added and removed while the ensemble runs, and a restart ke
   assert.doesNotMatch(first.output(), /ENOENT/, "the removed server kept its directory until it had exited");
   assert.deepEqual(readdirSync(directory).sort(), ["server-2", "super-user"]);
 
+  const interruptedRemoval = join(directory, "left-1");
+  writeFileSync(interruptedRemoval, "");
   const other = await runCommand(...dataDirArgs, "--servers", "3");
   assert.equal(other.code, 2);
+  assert.ok(existsSync(interruptedRemoval), "a refusal changes no file");
   assert.match(other.err, new RegExp(`holds an ensemble with 1 voters and 0 observers, on ports from ${port}\\.`));
   const second = await startEnsemble(t, ...dataDirArgs);
   assert.equal(second.ready, "2 leader");
+  assert.ok(!existsSync(interruptedRemoval), "a start finishes the removal");
+  writeFileSync(interruptedRemoval, "");
+  assert.equal((await runCommand(...dataDirArgs)).code, 1);
+  assert.ok(existsSync(interruptedRemoval), "a refusal changes no file");
   await second.stop();
 });
 

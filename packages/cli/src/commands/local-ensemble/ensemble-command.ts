@@ -35,7 +35,6 @@ export async function ensembleCommand(invocation: Invocation): Promise<number> {
   if (action.name === "add") return add(directory, invocation);
   if (action.name === "remove") return remove({ ...plan, id: action.id }, invocation);
   surviveSignals(terminal);
-  await directory.finishRemovals();
   const members = await membersToRun(directory, line);
   if (typeof members === "string") {
     terminal.printError(`vivarium ensemble: ${members}\n`);
@@ -48,6 +47,7 @@ export async function ensembleCommand(invocation: Invocation): Promise<number> {
     );
     return ExitCode.unexpected;
   }
+  await directory.finishRemovals();
   const settings = new EnsembleSettings(firstPortOf(members), plan.settings);
   const files = await directory.files();
   let processes: EnsembleProcesses | undefined;

@@ -25,3 +25,9 @@ test("the files of an interrupted removal are deleted, and no others", async () 
   await directory.finishRemovals();
   assert.deepEqual(names(), ["server-1", "server-2", "super-user"]);
 });
+
+test("an interrupted removal does not affect a new ensemble", async () => {
+  const { directory } = await duringRemoval();
+  await directory.create({ voters: 3, observers: 0, port: 2181 });
+  assert.deepEqual([...(await directory.files()).keys()], [1, 2, 3]);
+});

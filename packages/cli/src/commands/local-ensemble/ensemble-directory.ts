@@ -54,6 +54,8 @@ export class EnsembleDirectory {
     const { voters, observers, port } = request;
     const ids = Array.from({ length: voters + observers }, (_, index) => index + 1);
     const members = ids.map((id) => memberAt(id, port, id > voters ? Role.observer : Role.participant));
+    // A leftover `left-N` would mark the new server N as removed.
+    await this.finishRemovals();
     await mkdir(this.path, { recursive: true, mode: FileMode.directory });
     const password = randomBytes(12).toString("base64url");
     await writeFile(this.superUserFile, `${USER}:${password}\n`, { mode: FileMode.secretFile });
