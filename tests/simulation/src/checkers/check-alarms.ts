@@ -50,10 +50,16 @@ export function checkAlarms(sim: Simulation, servers: readonly ServerNode[], rep
         fail("no false alarms", `refuses to start with ${describeDamage(error)}: ${error.problem}`);
       sim.loop.after(0, null, checkStatus);
     };
+    // A server begins a restriction by reading the file. An observer goes on syncing, and can have a log before it is stored.
+    let hadCauseToRestrict = false;
+    machine.disk.onRequested = (operation, path) => {
+      if (operation === "open" && path === RESTRICTION_PATH) hadCauseToRestrict = mayHaveLostWrites(server);
+    };
     let isRepairing = false;
     machine.disk.onPerformed = (operation, path) => {
       if (operation === "unlink" && basename(path) === REPAIR_STATE_FILE) isRepairing = false;
-      if (operation === "rename" && path === `${RESTRICTION_PATH}.tmp` && !mayHaveLostWrites(server))
+      const storesRestriction = operation === "rename" && path === `${RESTRICTION_PATH}.tmp`;
+      if (storesRestriction && !hadCauseToRestrict && !mayHaveLostWrites(server))
         fail("no false alarms", "restricts its vote");
       if (operation !== "rename" || alarmCauses.has("standalone files")) return;
       const hasHadLeader = servers.some(({ ledUntilMs }) => ledUntilMs >= server.startedMs);

@@ -31,6 +31,8 @@ export class SimDisk extends MemoryDisk {
   /** The number of operations performed. */
   operations = 0;
   syncs = 0;
+  /** Called when a process asks for an operation. */
+  onRequested: (operation: DiskOperation, path: string) => void = () => {};
   /** Called after each operation that succeeded. */
   onPerformed: (operation: DiskOperation, path: string) => void = () => {};
   /** The operations that wait for a hung disk; null while the disk responds. */
@@ -45,6 +47,7 @@ export class SimDisk extends MemoryDisk {
   override perform<T>(operation: DiskOperation, path: string, act: () => T): Promise<T> {
     const { process } = this.#machine;
     const { loop } = this.#sim;
+    this.onRequested(operation, path);
     return new Promise((resolve, reject) => {
       const complete = (): void => {
         if (this.#blocked !== null) return void this.#blocked.push({ process, complete });
