@@ -43,8 +43,17 @@ class Writers {
     this.#ended = Promise.all(servers.map((_, first) => this.#write(servers, first)));
   }
 
-  /** Returns the longest gap since the previous call. */
-  takeGap(): number {
+  /**
+   * Returns the longest gap since the previous call. It waits for the next acknowledgement, so that the current gap counts too.
+   *
+   * @throws Error if writes do not resume.
+   */
+  async takeGap(): Promise<number> {
+    const lastMs = this.#lastMs;
+    while (this.#lastMs === lastMs) {
+      if (performance.now() - lastMs > TIMEOUT_MS) throw new Error(`no write succeeded for ${TIMEOUT_MS} ms`);
+      await wait(POLL_MS);
+    }
     const gapMs = this.#gapMs;
     this.#gapMs = 0;
     return gapMs;
@@ -171,10 +180,10 @@ export const changes: Suite = {
     const measure = async (key: string, title: string, change: () => Promise<void>) => {
       setStatus(title);
       await wait(QUIET_MS);
-      writers.takeGap();
+      await writers.takeGap();
       await change();
       await wait(QUIET_MS);
-      record(milliseconds(`changes.${key}`, `longest time without a write: ${title}`, writers.takeGap()));
+      record(milliseconds(`changes.${key}`, `longest time without a write: ${title}`, await writers.takeGap()));
     };
     try {
       for (let repetition = 0; repetition < REPETITIONS; repetition++) {
