@@ -6,7 +6,7 @@ import { root } from "./setup.mjs";
 
 /** @typedef {import("./release/suites.mjs").Tier} Tier */
 
-const DURATIONS = { release: "up to two hours", nightly: "most of a day", controls: "about half an hour" };
+const DURATIONS = { release: "about 90 minutes", nightly: "most of a day", controls: "about half an hour" };
 
 /** @param {Tier} tier */
 const usageOf = (
