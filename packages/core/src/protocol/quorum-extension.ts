@@ -45,7 +45,7 @@ export const Capability = {
    */
   cumulativePackets: 1 << 6,
   // Bits 7 and 8 are retired.
-  /** The server has `fastFailover` enabled: it sends HEARTBEAT, and as a new leader adds syncLimit to each session. */
+  /** The server has `fastFailover` enabled. As a leader it sends HEARTBEAT, and adds syncLimit to each session. */
   fastFailover: 1 << 9,
   /**
    * The server holds client connections across a leader change, and understands DRAIN. As a leader, it logs every

@@ -11,7 +11,7 @@ export interface LongStepsOptions {
   readonly syncTimeoutMs: number;
   /** Sends a heartbeat on each quorum connection. */
   sendHeartbeat(): void;
-  /** Sends an election notification to the members that may be waiting for this server. */
+  /** Sends an election notification to this server's learners, which may be waiting for it. */
   notifyPeers(): void;
 }
 

@@ -180,6 +180,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
     const database = await Database.open({
       ...this.options,
       stats: this.stats,
+      pausedMs: () => this.diskMonitor.pausedMs,
       onFlushed: supervised((zxid) => this.#cycle?.term?.flushed(zxid), this.termination.fault),
       whileBusy: () => this.#cycle?.longSteps.whileBusy(),
       onResumption: (sessionId, zxid) => this.port.listener.bySession.resumed(sessionId, zxid),

@@ -4,7 +4,7 @@ import type { AuditTrail, ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import type { ClientListener } from "../connections/index.ts";
 import type { ServerStats } from "../metrics/index.ts";
-import { ReadOnlyPath } from "../requests/index.ts";
+import { ReadOnlyPath, type WriteGate } from "../requests/index.ts";
 import { type Database, type ServerEnvironment, ZooKeeperServer } from "../service/index.ts";
 import { SessionIds, type SessionPolicy, Sessions, SessionTracker, UnreachableSessions } from "../sessions/index.ts";
 import type { Membership } from "../zab/index.ts";
@@ -28,6 +28,7 @@ interface TermOptions {
   readonly writeWindowBytes: number;
   /** Whether the leader accepts the protocol extensions' writes. */
   readonly hasCapableLeader: boolean;
+  readonly writeGate?: WriteGate;
 }
 
 /**
@@ -85,7 +86,7 @@ export class ServerFactory {
   #newServer(
     epoch: number,
     sessions: Sessions,
-    { isReadOnly = false, writeWindowBytes = Number.POSITIVE_INFINITY, hasCapableLeader = false } = {},
+    { hasCapableLeader = false, ...options }: Partial<TermOptions> & { readonly isReadOnly?: boolean },
   ): ZooKeeperServer {
     const { config, environment, logger, stats, listener, auth, audit, database } = this.#options;
     const { clock } = environment;
@@ -93,6 +94,7 @@ export class ServerFactory {
     sessions.local?.renew(clock.monotonicMs());
     return new ZooKeeperServer({
       ...environment,
+      ...options,
       config,
       tree,
       auth,
@@ -101,8 +103,6 @@ export class ServerFactory {
       stats,
       logger,
       sessions,
-      isReadOnly,
-      writeWindowBytes,
       outcomes: database.outcomes,
       support: { hasCapableLeader, hasIncapableVoter: () => this.#options.hasVoterWithoutExtensions() },
       clusterId: () => this.#options.clusterId(),

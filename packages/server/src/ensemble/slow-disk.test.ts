@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, exists } from "@vivarium/test-support";
+import { create, exists, setData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
@@ -46,6 +46,34 @@ test("a leader whose disk hangs steps down after syncLimit, stays out of electio
   assert.equal(leader.logged("warn").filter((message) => STALL_MESSAGE.test(message)).length, 1);
   assert.doesNotMatch(await ensemble.fourLetterWord(leader, "srvr"), /Disk/);
 });
+
+for (const [description, settings] of [
+  ["while writes are committed", {}],
+  ["while it holds commits for that disk", { replicationMemoryLimit: 65_536 }],
+] as const) {
+  test(`a leader whose disk hangs hands over ${description}, and no write on a follower fails`, async () => {
+    const ensemble = await Ensemble.start({ latencyMs: 1, settings });
+    const { leader, followers } = ensemble;
+    const clients = [];
+    for (const follower of followers) clients.push(await ensemble.client(follower));
+    leader.disk.hang();
+    let count = 0;
+    for (; leader.role === "leader"; count++) {
+      assert.ok(count < 100, "the leader gives way");
+      for (const client of clients) client.send(setData("/", "x".repeat(1000)));
+      await ensemble.run(50);
+    }
+    await ensemble.run(500);
+    for (const { replies, isClosed } of clients) {
+      assert.deepEqual(
+        { errors: replies.map(({ err }) => err), isClosed },
+        { errors: Array(count).fill(0), isClosed: false },
+      );
+    }
+    leader.disk.resume();
+    await ensemble.assertConverged();
+  });
+}
 
 const WEIGHTS = { "group.1": "1:2:3", "weight.1": 1, "weight.2": 1, "weight.3": 2 };
 

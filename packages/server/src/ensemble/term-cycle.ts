@@ -133,7 +133,7 @@ export class TermCycle {
       config,
       syncTimeoutMs: settings.timeouts.syncTimeoutMs,
       sendHeartbeat: () => this.term?.sendHeartbeat(),
-      notifyPeers: () => this.#notifyPeers(),
+      notifyPeers: () => this.#notifyLearners(),
     });
     this.election = new ElectionDriver({
       ...member,
@@ -206,14 +206,11 @@ export class TermCycle {
     this.#lookForLeader();
   }
 
-  /** Sends a notification to the Vivarium servers with which the current term has a quorum connection. */
-  #notifyPeers(): void {
+  /** Sends a notification to the Vivarium servers that are connected to this one as learners. */
+  #notifyLearners(): void {
     const { term, election } = this;
-    const { id: ownId, members } = this.#member.membership;
-    for (const id of members.keys()) {
-      const isPeer = id !== ownId && (term?.masterId === id || term?.hasLearner(id));
-      if (isPeer && election.isPollable(id)) election.announce(id);
-    }
+    for (const id of this.#member.membership.members.keys())
+      if (term?.hasLearner(id) && election.isPollable(id)) election.announce(id);
   }
 
   // Elections

@@ -9,6 +9,7 @@ import { AuthThrottle } from "./auth-throttle.ts";
 import { Backlog } from "./backlog.ts";
 import { inFlightBytes, type WriteLimits } from "./heavy-writes.ts";
 import type { Route } from "./routes.ts";
+import type { WriteGate } from "./write-path.ts";
 
 /** The memory overhead of a pending request, in addition to its body. */
 const REQUEST_BYTES = 256;
@@ -37,6 +38,7 @@ export interface AdmissionHost {
   readonly clock: Clock;
   readonly limits: RequestLimits;
   readonly stats: ServerStats;
+  readonly writeGate: WriteGate;
   /** Drains the connection in a later turn. */
   postpone(connection: ClientConnection): void;
 }
@@ -52,6 +54,7 @@ export interface AdmissionHost {
  *   it has queued too much work (`Backlog`)     it has no pending request
  *   it authenticates too often                  `AuthThrottle` allows its packet
  *   it writes or syncs during a handover        the next term starts, or the handover is given up
+ *   it writes or syncs at a closed `WriteGate`  the gate opens, or the next term starts
  *
  * A limit on the number of writes is not enough: a thousand one-megabyte writes exceed what a leader buffers for a
  * follower, and the leader would lose its quorum.
@@ -136,6 +139,7 @@ export class Admission {
         this.#stoppedWriters.add(connection);
         return false;
       }
+      if (!this.#host.writeGate.isOpen()) return this.#waitForGate(connection);
       load.isBlocked = !this.backlog.admitsWrite(connection, request);
       return !load.isBlocked && this.#hasBytesFor(connection, request, body);
     }
@@ -144,6 +148,11 @@ export class Admission {
     load.isBlocked = route === "read" ? !this.backlog.admitsRead(connection, request, body) : heldWrites > 0;
     if (load.isBlocked) return false;
     return (route !== "auth" && route !== "sasl") || this.#authThrottle.admits(connection, request.size);
+  }
+
+  #waitForGate(connection: ClientConnection): false {
+    this.#host.writeGate.whenOpen(() => this.#wake(connection));
+    return false;
   }
 
   #hasBytesFor(connection: ClientConnection, request: PendingRequest, body: BorrowedReader): boolean {

@@ -14,4 +14,11 @@ export { isWrite } from "./routes.ts";
 export { SessionCloser } from "./session-closer.ts";
 export { SessionEstablisher } from "./session-establisher.ts";
 export type { Read, TrafficHost, TrafficMonitor } from "./traffic-monitor.ts";
-export { internalWrite, type OwnedWrite, type WriteHost, type WritePath } from "./write-path.ts";
+export {
+  internalWrite,
+  OPEN_GATE,
+  type OwnedWrite,
+  type WriteGate,
+  type WriteHost,
+  type WritePath,
+} from "./write-path.ts";

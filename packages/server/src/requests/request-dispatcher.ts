@@ -95,7 +95,7 @@ export class RequestDispatcher {
     try {
       let requestCount = 0;
       while (connection.state === "open" && !readControl.isHeldBack && this.#nextFrame(connection)) {
-        if (requestCount++ === 0 && !this.#touchSession(connection, nowMs)) return;
+        if (requestCount++ === 0 && !this.#touchSession(connection, nowMs)) return this.#keepUnprocessed(connection);
         const endsSlice = this.#processFrame(connection, nowMs) || requestCount % REQUESTS_SLICE === 0;
         if (readControl.isPausedBy(PauseReason.admission)) return;
         if (!this.admission.holdsBack(connection) && endsSlice && this.#host.isBudgetExhausted())
@@ -139,6 +139,15 @@ export class RequestDispatcher {
     if (receiveBuffer.arrivedMs >= nowMs) return this.#host.touchSession(connection, nowMs);
     if (this.admission.hasReservation(connection)) receiveBuffer.ignoreSilenceUntil(nowMs);
     return this.#host.touchSession(connection, receiveBuffer.silentSinceMs);
+  }
+
+  /**
+   * Leaves the request of a closing session in the receive buffer, and stops reading. The end of the session closes the
+   * connection. If the closeSession is lost with its leader instead, the next term continues with this request.
+   */
+  #keepUnprocessed({ receiveBuffer: { frames, readControl } }: ClientConnection): void {
+    frames.putBack();
+    readControl.pause(PauseReason.admission);
   }
 
   /** Resumes connections that no longer need to wait. Called after replies are sent and after drain events. */

@@ -26,6 +26,15 @@ export interface WritePath {
   catchUp?(done: () => void): void;
 }
 
+/** Decides whether a server may start writes now. Every source of writes asks it before it uses the write path. */
+export interface WriteGate {
+  isOpen(): boolean;
+  /** Calls `action` now, or once when the gate opens. Waiting actions keep their order, and end with the term. */
+  whenOpen(action: () => void): void;
+}
+
+export const OPEN_GATE: WriteGate = { isOpen: () => true, whenOpen: (action) => action() };
+
 /** The parts of the server that a write path uses. */
 export interface WriteHost {
   readonly committer: Committer;

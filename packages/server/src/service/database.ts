@@ -38,6 +38,8 @@ export interface DatabaseOptions {
   stats: ServerStats;
   /** Called when everything appended up to this zxid is durable. */
   onFlushed(zxid: Zxid): void;
+  /** See `DiskMonitor.pausedMs`. */
+  pausedMs?: () => number;
   /** Called periodically while the tree applies a long transaction. */
   whileBusy?: () => void;
   onResumption?: DataTreeOptions["onResumption"];
@@ -118,6 +120,7 @@ export class Database {
       holder: `vivarium server, port ${config.clientPort ?? config.secureClientPort}`,
       config: storageConfig(config),
       checksEpochs: config.isDistributed,
+      pausedMs: options.pausedMs,
       onFlushed: options.onFlushed,
       onFatal: (error) => options.onFatal("the transaction log cannot be written", error),
       onSynced: ({ tookMs, entries, waitedMs }) => {

@@ -4,28 +4,31 @@ import { collectLogs, VirtualClock } from "@vivarium/core/runtime";
 import { parseConfig } from "../config/index.ts";
 import { DiskMonitor } from "./disk-monitor.ts";
 
-for (const { title, completes, warnings } of [
-  { title: "an operation that completes during a long step is not reported as a stall", completes: true, warnings: 0 },
-  {
-    title: "an operation that is still pending after a long step is reported as a stall",
-    completes: false,
-    warnings: 1,
-  },
+const STEP_MS = 250;
+
+/** Each step is a pause of the process, and then `STEP_MS` in which its event loop runs. A disk stalls after 2,000 ms. */
+for (const { title, pausesMs, isStalled } of [
+  { title: "after 1,750 ms is no stall", pausesMs: Array(7).fill(0), isStalled: false },
+  { title: "after 2,000 ms is a stall", pausesMs: Array(8).fill(0), isStalled: true },
+  { title: "shortly after a long pause is no stall", pausesMs: [60_000, 0], isStalled: false },
+  { title: "long after a pause is a stall", pausesMs: [60_000, ...Array(7).fill(0)], isStalled: true },
+  { title: "after many pauses is a stall", pausesMs: Array(4).fill(5000), isStalled: true },
 ]) {
-  test(title, async () => {
+  test(`an operation that is pending ${title}`, async () => {
     const clock = new VirtualClock();
     const virtualMs = clock.monotonicMs.bind(clock);
-    let busyMs = 0;
-    clock.monotonicMs = () => virtualMs() + busyMs;
+    let pausedMs = 0;
+    clock.monotonicMs = () => virtualMs() + pausedMs;
     const { logger, records } = collectLogs();
     const monitor = new DiskMonitor({ config: parseConfig({}).config, clock, logger, onFault: assert.ifError });
-    await monitor.track("log.1", Promise.resolve());
-    // This runs after the monitor's timer and before its deferred check.
-    clock.setTimer(monitor.limitMs, () => {
-      void monitor.track("log.1", new Promise<void>((resolve) => completes && clock.defer(resolve)));
-      busyMs = 2 * monitor.limitMs;
-    });
-    await clock.run(monitor.limitMs + 1);
-    assert.equal(records.filter(({ level }) => level === "warn").length, warnings);
+    // Idle time does not count either.
+    await clock.run(10_000);
+    void monitor.track("log.1", new Promise(() => {}));
+    for (const pauseMs of pausesMs) {
+      pausedMs += pauseMs;
+      await clock.run(STEP_MS);
+    }
+    assert.equal(monitor.isStalled, isStalled);
+    assert.equal(records.filter(({ level }) => level === "warn").length, isStalled ? 1 : 0);
   });
 }

@@ -1,6 +1,7 @@
 import { isProgrammingError } from "@vivarium/core/base";
 import type { Clock, Disk, DiskFile, Logger, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
+import { ListeningClock } from "../sessions/index.ts";
 import type { Storage } from "../storage/index.ts";
 import { supervised } from "./supervised-environment.ts";
 
@@ -8,6 +9,8 @@ import { supervised } from "./supervised-environment.ts";
 const DISK_STALL_MS = 2000;
 /** A disk is slow while an operation has been pending for this time. The client's `viewEnsemble` relies on both times. */
 const DISK_SLOW_MS = 250;
+/** The number of checks before an operation counts as a stall. A check that is an interval late shows a pause. */
+const CHECKS_PER_STALL = 8;
 
 export interface DiskMonitorOptions {
   readonly config: ServerConfig;
@@ -25,11 +28,15 @@ interface Operation {
 /**
  * Detects a stalled disk by timing the server's own disk operations. It does no I/O itself, so a disk that hangs while
  * the server is idle is found at the next write. `/readyz`, `srvr` and the election notifications report its result.
+ *
+ * The disk is not to blame for a pause of this process, so most of that time does not count.
  */
 export class DiskMonitor {
   /** The time after which a pending operation counts as a stall. */
   readonly limitMs: number;
   readonly #clock: Clock;
+  /** Runs only while operations are pending and the event loop turns. All times in this class are its times. */
+  readonly #running: ListeningClock;
   readonly #logger: Logger;
   /** The pending operations, oldest first. */
   readonly #pending = new Set<Operation>();
@@ -43,8 +50,18 @@ export class DiskMonitor {
     const { isDistributed, syncLimit, tickTimeMs } = config;
     this.limitMs = isDistributed && syncLimit ? Math.min(DISK_STALL_MS, syncLimit * tickTimeMs) : DISK_STALL_MS;
     this.#clock = clock;
+    this.#running = new ListeningClock({ maxGapMs: (2 * this.limitMs) / CHECKS_PER_STALL, nowMs: clock.monotonicMs() });
     this.#logger = logger;
     this.#onFault = onFault;
+  }
+
+  /** A total that grows by the time for which this process has paused during a disk operation. */
+  get pausedMs(): number {
+    return this.#running.stalledMs(this.#clock.monotonicMs());
+  }
+
+  get #nowMs(): number {
+    return this.#running.at(this.#clock.monotonicMs());
   }
 
   get isStalled(): boolean {
@@ -100,7 +117,8 @@ export class DiskMonitor {
   /** Times an operation on `path` that has just begun, and returns `work` itself. */
   track<T>(path: string, work: Promise<T>): Promise<T> {
     try {
-      const operation = { path, startMs: this.#clock.monotonicMs() };
+      if (this.#timer === null) this.#running.heartbeat(this.#clock.monotonicMs());
+      const operation = { path, startMs: this.#nowMs };
       const end = supervised(() => this.#end(operation), this.#onFault);
       this.#pending.add(operation);
       work.then(end, end);
@@ -151,24 +169,31 @@ export class DiskMonitor {
 
   get #longestWaitMs(): number {
     const oldest = this.#oldest;
-    return oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest.startMs;
+    return oldest === undefined ? 0 : this.#nowMs - oldest.startMs;
   }
 
   #schedule(): void {
-    if (this.#timer !== null || this.isStalled || this.#pending.size === 0) return;
+    if (this.#timer !== null || this.#pending.size === 0) return;
     // Deferred, so that operations that completed while this process was paused are handled first. The time after the
     // timer fires does not count, because a long step can run just before the check.
     const check = (): void => {
-      const firedMs = this.#clock.monotonicMs();
+      this.#running.heartbeat(this.#clock.monotonicMs());
+      const firedMs = this.#nowMs;
       this.#clock.defer(() => this.#check(firedMs));
     };
-    this.#timer = this.#clock.setTimer(Math.max(1, this.limitMs - this.#longestWaitMs), check, { background: true });
+    const untilStallMs = this.isStalled ? this.limitMs : Math.max(1, this.limitMs - this.#longestWaitMs);
+    const delayMs = Math.min(untilStallMs, this.limitMs / CHECKS_PER_STALL);
+    this.#timer = this.#clock.setTimer(delayMs, check, { background: true });
   }
 
   #check(firedMs: number): void {
     this.#timer = null;
     const oldest = this.#oldest;
-    if (oldest === undefined || firedMs - oldest.startMs < this.limitMs) return this.#schedule();
+    if (oldest !== undefined && !this.isStalled && firedMs - oldest.startMs >= this.limitMs) this.#beginStall(oldest);
+    this.#schedule();
+  }
+
+  #beginStall(oldest: Operation): void {
     this.#stalledSinceMs = oldest.startMs;
     this.#logger.warn("the disk is stalled: an operation has not completed; check the volume and the kernel log", {
       path: oldest.path,
@@ -181,9 +206,8 @@ export class DiskMonitor {
     this.#pending.delete(operation);
     if (this.#stalledSinceMs === null || this.#longestWaitMs >= this.limitMs) return;
     this.#logger.info("the disk responds again", {
-      stalledMs: Math.round(this.#clock.monotonicMs() - this.#stalledSinceMs),
+      stalledMs: this.#nowMs - this.#stalledSinceMs,
     });
     this.#stalledSinceMs = null;
-    this.#schedule();
   }
 }

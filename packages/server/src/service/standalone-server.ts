@@ -56,6 +56,7 @@ export class StandaloneServer extends BaseServer implements RunningServer {
     const database = await Database.open({
       ...this.options,
       stats: this.stats,
+      pausedMs: () => this.diskMonitor.pausedMs,
       onFlushed: supervised((zxid) => this.#commit(zxid), this.termination.fault),
       onFatal: (message, error) => this.termination.fail(message, error),
       isServer: true,

@@ -34,11 +34,13 @@ import {
   internalWrite,
   isWrite,
   LocalSessionPath,
+  OPEN_GATE,
   PipelineMeter,
   RequestDispatcher,
   SessionCloser,
   SessionEstablisher,
   type TrafficMonitor,
+  type WriteGate,
   type WriteHost,
   type WritePath,
 } from "../requests/index.ts";
@@ -84,6 +86,8 @@ export interface ZooKeeperServerOptions {
   establishedZxid?: Zxid;
   /** In an ensemble: the most memory that the writes in flight from this server may take, in bytes. Default: no limit. */
   writeWindowBytes?: number;
+  /** Default: always open. */
+  writeGate?: WriteGate | undefined;
   /** Returns the current cluster ID. Default: none. */
   clusterId?: () => ClusterId | null;
 }
@@ -116,7 +120,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
   readonly scheduler: Scheduler;
   readonly sessions: Sessions;
   readonly sessionCloser: SessionCloser = new SessionCloser(this, (id) =>
-    this.#path.submit(internalWrite(id, OpCode.closeSession, new Uint8Array(0)), null, null),
+    this.#submitInternal(id, OpCode.closeSession, new Uint8Array(0)),
   );
   readonly extensions: Extensions;
   readonly committer: Committer;
@@ -127,6 +131,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
   readonly #authenticator: ClientAuthenticator;
   readonly #establisher: SessionEstablisher;
   readonly #watchLimit: WatchLimit;
+  readonly #writeGate: WriteGate;
   #path: WritePath = NO_PATH;
   /** Set from `prepareHandover` until the requests in progress are answered. */
   #onRequestsAnswered: (() => void) | null = null;
@@ -153,6 +158,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     this.startedMs = clock.monotonicMs();
     this.#establishedZxid = options.establishedZxid ?? 0;
     this.sessions = options.sessions;
+    this.#writeGate = options.writeGate ?? OPEN_GATE;
     this.#authenticator = new ClientAuthenticator({
       auth: options.auth,
       config,
@@ -232,7 +238,11 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
 
   /** Deletes an empty container or an expired TTL node, unless it has changed in the meantime. */
   deleteContainer(path: string): void {
-    this.#path.submit(internalWrite(0n, OpCode.deleteContainer, encode(PathRequest, { path })), null, null);
+    this.#submitInternal(0n, OpCode.deleteContainer, encode(PathRequest, { path }));
+  }
+
+  #submitInternal(sessionId: bigint, type: number, record: Uint8Array): void {
+    this.#writeGate.whenOpen(() => this.#path.submit(internalWrite(sessionId, type, record), null, null));
   }
 
   connectionOf(sessionId: bigint): ClientConnection | undefined {
@@ -296,6 +306,12 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     return this.tree.watches.heapBytesOf(watcher);
   }
 
+  delaysSessions(retry: () => void): boolean {
+    if (this.#writeGate.isOpen()) return false;
+    this.#writeGate.whenOpen(retry);
+    return true;
+  }
+
   readHandshake(connection: ClientConnection): boolean {
     if (!this.extensions.isEnabled) return true;
     const handshake = readKeeperHandshake(connection.receiveBuffer.frames);
@@ -338,7 +354,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
 
   keepAliveIfWaiting(connection: ClientConnection, forMs: number, nowMs: number): boolean {
     const { session } = connection;
-    if (session === null || connection.state === "closed" || connection.isHeld) return false;
+    if (session === null || session.closing || connection.state === "closed" || connection.isHeld) return false;
     if (this.dispatcher.admission.waitsForClient(connection)) return false;
     this.sessions.keepAlive(session, forMs, nowMs);
     return true;
@@ -438,6 +454,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
       clock: this.clock,
       limits: requestLimits(this.config, limitBytes, writeWindowBytes),
       stats: this.stats,
+      writeGate: this.#writeGate,
       meter: this.meter,
       authenticator: this.#authenticator,
       traffic,

@@ -37,6 +37,8 @@ export interface StorageOptions {
   checksEpochs?: boolean;
   /** Called once per commit group. All entries up to `zxid` now survive a power failure. */
   onFlushed(zxid: Zxid): void;
+  /** See `TxnLogWriterOptions.pausedMs`. */
+  pausedMs?: (() => number) | undefined;
   /** Called once per fsync of the log. */
   onSynced?(group: SyncedGroup): void;
   /** Called at most once, when the log cannot be written. */
@@ -139,11 +141,12 @@ export class Storage {
   }
 
   #newLog(): TxnLogWriter {
-    const { disk, clock, onFlushed, onSynced = () => {}, onFatal, onWarning } = this.#options;
+    const { disk, clock, pausedMs, onFlushed, onSynced = () => {}, onFatal, onWarning } = this.#options;
     const config = this.#config;
     return new TxnLogWriter({
       disk,
       clock,
+      pausedMs,
       directory: this.directories.logs,
       index: this.logIndex,
       preAllocBytes: Math.max(config.preAllocSizeKb, 0) * KB,

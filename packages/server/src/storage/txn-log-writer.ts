@@ -32,6 +32,8 @@ export interface TxnLogWriterOptions {
   maxBatchSize: number;
   /** `fsync.warningthresholdms`: an fsync that takes longer than this logs a warning. */
   fsyncWarningThresholdMs: number;
+  /** Returns a total of this process's pauses, which do not count as time of an fsync. Default: 0. */
+  pausedMs?: (() => number) | undefined;
   /** Receives the position of each group. */
   index?: LogIndex;
   onFlushed(zxid: Zxid): void;
@@ -276,11 +278,12 @@ export class TxnLogWriter {
   }
 
   async #writeGroup(group: Group): Promise<void> {
-    const { clock, forceSync, fsyncWarningThresholdMs, onSynced, onWarning, sizeLimitBytes } = this.#options;
+    const { clock, pausedMs, forceSync, fsyncWarningThresholdMs, onSynced, onWarning, sizeLimitBytes } = this.#options;
     // Avoid `await` when the file is ready: it would delay this write until the previous group's `onFlushed` has run.
     const file = this.#readyFor(group) ?? (await this.#fileFor(group));
     const bytes = group.bytes.written();
     const before = clock.monotonicMs();
+    const pausedBeforeMs = pausedMs?.() ?? 0;
     if (group.startsFile && bytes.length > MAX_GROUP_BYTES) await writeHeaderFirst(file, bytes);
     await (forceSync
       ? file.writeDurably(this.#withZerosAhead(bytes), this.#position)
@@ -291,12 +294,12 @@ export class TxnLogWriter {
       if (group.startsFile) await this.#options.disk.syncDirectory(this.#options.directory);
       this.#lastDurable = group.lastZxid;
       // This code runs only when the event loop is free, so the time can be longer than the fsync itself.
-      const tookMs = clock.monotonicMs() - before;
+      const tookMs = clock.monotonicMs() - before - ((pausedMs?.() ?? 0) - pausedBeforeMs);
       onSynced({ tookMs, entries: group.count, waitedMs: before - group.openedMs });
       const durationMs = Math.round(tookMs);
       if (durationMs > fsyncWarningThresholdMs) {
         onWarning(
-          `syncing ${bytes.length} bytes to ${file.path} took ${durationMs} ms, so every write waited that long; is the disk shared or failing? The time also includes any large transaction or pause of the process (garbage collection, CPU throttling) that blocked the event loop`,
+          `syncing ${bytes.length} bytes to ${file.path} took ${durationMs} ms, so every write waited that long; is the disk shared or failing?`,
         );
       }
     }

@@ -23,6 +23,8 @@ export interface LeaderOptions extends LinkOptions {
   readonly maxEpochJump?: number;
   /** Returns how long the members may take to answer their requests before a handover. Default: 0, for no drain. */
   readonly drainTimeoutMs?: () => number;
+  /** The `timeoutMs` of a handover that the leader begins because its disk has stalled. Default: 0, for none. */
+  readonly transferTimeoutMs?: number;
   /** The zxid counter before the first proposal. Tests set it to reach the counter's limit. Default 0. */
   readonly initialCounter?: number;
 }
@@ -56,6 +58,11 @@ export type LeaderInput =
    * (half as long again after a slow drain), and steps down. It waits at most another `timeoutMs` for the followers to leave.
    */
   | { readonly type: "transfer"; readonly timeoutMs: number }
+  /**
+   * This server has paused, and may have been replaced. The leader starts a PING round, which replaces that of an earlier
+   * `confirm`. Until a quorum has answered it, the leader steps down as soon as too few followers are connected.
+   */
+  | { readonly type: "confirm"; readonly id: number }
   /** Response to `drain`. */
   | { readonly type: "drained" }
   /** A client's sync request. `link` is null for the leader's own clients. `id` is returned in `synced`. */
@@ -75,6 +82,8 @@ export type LeaderOutput =
   | { readonly type: "activate"; readonly epoch: number }
   /** A handover begins. Take no writes for `forMs`, and report `drained` once all requests of clients are answered. */
   | { readonly type: "drain"; readonly forMs: number }
+  /** Response to `confirm`. */
+  | { readonly type: "confirmed"; readonly id: number }
   /** The sync request of one of the leader's own clients is complete. */
   | { readonly type: "synced"; readonly id: number }
   /**

@@ -42,10 +42,13 @@ const waitingFor = [
 
 const SHUTTING_DOWN = "this server is shutting down";
 const RECONFIGURED = "a reconfiguration transfers leadership to another server";
+const DISK_STALLED =
+  "this server's disk has completed no write to the log for syncLimit ticks, and a quorum can continue without it";
 
 /** A change of the leader that keeps the membership: first a {@link Drain}, then a {@link LeadershipTransfer}. */
 interface Handover {
-  /** The successor that a reconfig has named; undefined if this server is shutting down. */
+  readonly reason: typeof SHUTTING_DOWN | typeof RECONFIGURED | typeof DISK_STALLED;
+  /** The successor that a reconfig has named; undefined if the next term must do without this server. */
   readonly named: number | undefined;
   /** The time to find the successor, and again the time for the followers to leave. */
   readonly timeoutMs: number;
@@ -98,6 +101,8 @@ export class Leader {
   #handover: Handover | null = null;
   /** Set after the drain of a handover. The leader then commits its outstanding proposals, but makes no new ones. */
   #transfer: LeadershipTransfer | null = null;
+  /** The `confirm` input that waits for a quorum to answer a PING round, if any. */
+  #confirmation: { readonly id: number; readonly round: number } | null = null;
   /** Whether a follower has timed out since the last check of the quorum. */
   #hasFollowerTimedOut = false;
   #lastProposed: Zxid;
@@ -243,7 +248,9 @@ export class Leader {
     this.#links.begin(this.#outputs, nowMs);
     this.#handle(input);
     // "busy" arrives in the middle of a transaction, so it must not end the term.
-    if (this.#handover !== null && this.isActive && input.type !== "busy") this.#continueHandover(this.#handover);
+    if (input.type === "busy") return this.#outputs;
+    if (this.#handover !== null && this.isActive) this.#continueHandover(this.#handover);
+    if (this.#confirmation !== null && this.isActive) this.#continueConfirmation(this.#confirmation);
     return this.#outputs;
   }
 
@@ -291,6 +298,10 @@ export class Leader {
         return this.#sync(input.link, input.id);
       case "transfer":
         return this.#shutDown(input.timeoutMs);
+      case "confirm":
+        links.ping(this.#lastProposed);
+        this.#confirmation = { id: input.id, round: links.pings.round };
+        return;
       case "drained":
         if (this.#handover?.drain) this.#handover.drain.isLeaderDrained = true;
         return;
@@ -448,16 +459,16 @@ export class Leader {
    * successor decides the outstanding proposals. A change that only names the next leader begins a handover instead.
    */
   #commitMembership({ zxid, entry }: LogEntry): void {
-    const { id, membership } = this.#options;
+    const { id, membership, tickTimeMs } = this.#options;
     const canHandOver = this.#succession.isLeaderOnlyChange && this.#drainTimeoutMs > 0;
     const successor = this.#succession.choose(zxid, this.#nowMs);
     this.#lastChange = zxid;
-    this.#reconnectingUntilMs = this.#nowMs + this.#options.tickTimeMs;
+    this.#reconnectingUntilMs = this.#nowMs + tickTimeMs;
     membership.commit(zxid);
     this.#reportMembershipChange();
     this.#links.feed.commitMembership(zxid, entry, canHandOver ? id : (successor ?? id));
     if (successor === null) return;
-    if (canHandOver) this.#beginHandover({ named: successor, timeoutMs: this.#options.tickTimeMs });
+    if (canHandOver) this.#beginHandover({ reason: RECONFIGURED, named: successor, timeoutMs: tickTimeMs });
     else this.#leave(successor);
   }
 
@@ -468,13 +479,14 @@ export class Leader {
   /** Starts a handover, or takes over the one that a reconfig has started. */
   #shutDown(timeoutMs: number): void {
     if (!this.isActive) return this.#stepDown(SHUTTING_DOWN);
-    if (this.#handover === null) return this.#beginHandover({ named: undefined, timeoutMs });
-    this.#handover = { ...this.#handover, named: undefined, timeoutMs };
+    const plan = { reason: SHUTTING_DOWN, named: undefined, timeoutMs } as const;
+    if (this.#handover === null) return this.#beginHandover(plan);
+    this.#handover = { ...this.#handover, ...plan };
     if (this.#transfer !== null) this.#transfer = this.#beginTransfer(this.#handover);
   }
 
   /** Starts a handover, unless one is in progress. */
-  #beginHandover({ named, timeoutMs }: Pick<Handover, "named" | "timeoutMs">): void {
+  #beginHandover({ reason, named, timeoutMs }: Pick<Handover, "reason" | "named" | "timeoutMs">): void {
     if (this.#handover !== null) return;
     const links = this.#links;
     const drainMs = this.#drainTimeoutMs;
@@ -483,7 +495,7 @@ export class Leader {
     links.ping(this.#lastProposed);
     const { round } = links.pings;
     const drain = drainMs === 0 ? null : new Drain({ membership, links, round, startMs, timeoutMs: drainMs });
-    this.#handover = { named, timeoutMs, startMs, round, drain };
+    this.#handover = { reason, named, timeoutMs, startMs, round, drain };
     if (drain === null) return;
     const forMs = drainMs + 2 * timeoutMs;
     const packet = quorumPacket(QuorumPacketType.DRAIN, -1, encode(int, forMs));
@@ -499,8 +511,12 @@ export class Leader {
     return new LeadershipTransfer({ ...parts, round, deadlineMs, named });
   }
 
-  get #reasonToLeave(): string {
-    return this.#handover !== null && this.#handover.named === undefined ? SHUTTING_DOWN : RECONFIGURED;
+  /** Ends the term after a handover or a change of the leader by a reconfig, with or without a successor. */
+  #endHandover(): void {
+    const reason = this.#handover?.reason ?? RECONFIGURED;
+    // A server with a stalled disk can serve no held connection, and its successor may be gone when the disk responds.
+    if (reason === DISK_STALLED) return this.#stepDown(reason, { hasTimedOut: true });
+    this.#stepDown(reason, this.#successor === undefined ? {} : { successor: this.#successor });
   }
 
   #continueHandover(handover: Handover): void {
@@ -508,7 +524,7 @@ export class Leader {
     this.#transfer ??= this.#beginTransfer(handover);
     const successor = this.#transfer.decide(this.#nowMs);
     if (successor === "wait") return;
-    if (successor === "election") return this.#stepDown(this.#reasonToLeave);
+    if (successor === "election") return this.#endHandover();
     const packet = quorumPacket(QuorumPacketType.HANDOVER, -1, encode(number, successor));
     for (const link of this.#links.activeWith(Capability.leadershipTransfer)) this.#links.send(link, packet);
     this.#leave(successor);
@@ -568,9 +584,7 @@ export class Leader {
   }
 
   #tick(): void {
-    if (this.#phase === LeaderPhase.leaving && this.#nowMs >= this.#phaseDeadlineMs) {
-      return this.#stepDown(this.#reasonToLeave, this.#successor === undefined ? {} : { successor: this.#successor });
-    }
+    if (this.#phase === LeaderPhase.leaving && this.#nowMs >= this.#phaseDeadlineMs) return this.#endHandover();
     if (this.#nowMs >= this.#phaseDeadlineMs && !this.#extendSyncPhase()) {
       return this.#stepDown(
         `timed out after initLimit (${this.#options.initLimit} ticks) waiting for ${waitingFor[this.#phase]}`,
@@ -591,18 +605,33 @@ export class Leader {
     this.#updateOracle({ alone: !this.#hasSyncedPeer });
     if (this.isActive) this.#confirmClusterId();
     if (this.isActive && this.#ownLog.shouldStepDown(this.#nowMs, (zxid) => this.#haveOthersLogged(zxid))) {
-      return this.#stepDown(
-        "this server's disk has completed no write to the log for syncLimit ticks, and a quorum can continue without it",
-        { hasTimedOut: true },
-      );
+      const timeoutMs = this.#options.transferTimeoutMs ?? 0;
+      if (timeoutMs === 0) return this.#stepDown(DISK_STALLED, { hasTimedOut: true });
+      this.#beginHandover({ reason: DISK_STALLED, named: undefined, timeoutMs });
     }
     if (this.#halfTicks % 2 !== 0 || this.#phase !== LeaderPhase.active) return;
-    const { id: ownId, membership } = this.#options;
     if (this.#nowMs < this.#reconnectingUntilMs) return;
-    if (!membership.hasQuorum((id) => id === ownId || this.#links.isLiveFollower(id))) {
-      this.#stepDown("too few followers are left for a quorum", this.#hasFollowerTimedOut ? { hasTimedOut: true } : {});
-    }
+    this.#stepDownWithoutQuorum("too few followers are left for a quorum");
     this.#hasFollowerTimedOut = false;
+  }
+
+  #stepDownWithoutQuorum(reason: string): void {
+    const { id: ownId, membership } = this.#options;
+    if (membership.hasQuorum((id) => id === ownId || this.#links.isLiveFollower(id))) return;
+    this.#stepDown(reason, this.#hasFollowerTimedOut ? { hasTimedOut: true } : {});
+  }
+
+  /**
+   * Followers that have disconnected during a pause have probably elected another leader. The leader therefore does not
+   * give them until the next tick to reconnect, because its clients' writes wait meanwhile.
+   */
+  #continueConfirmation({ id, round }: { id: number; round: number }): void {
+    if (this.#links.pings.isAnswered(round)) {
+      this.#confirmation = null;
+      this.#outputs.push({ type: "confirmed", id });
+    } else if (this.#nowMs >= this.#reconnectingUntilMs) {
+      this.#stepDownWithoutQuorum("this server has paused, and too few followers are left for a quorum");
+    }
   }
 
   /** Whether the responsive followers that have logged all proposals up to `zxid` are a quorum without the leader. */

@@ -11,12 +11,12 @@ export interface LeadershipTransferOptions {
   /** The PING round that the leader sent when the handover began. */
   readonly round: number;
   readonly deadlineMs: number;
-  /** The successor that a reconfig has named. The leader then stays a voter. Undefined if the leader is shutting down. */
+  /** The successor that a reconfig has named. The leader then stays a voter. Undefined if the next term must do without it. */
   readonly named: number | undefined;
 }
 
 /**
- * Chooses the successor of a leader that is shutting down, or that was asked to hand over. The membership does not change.
+ * Chooses the successor of a leader that is shutting down, has a stalled disk, or was asked to hand over. The membership does not change.
  *
  * The successor has the leader's whole log, and has answered a PING since the handover began. Unless one was named, the
  * follower with the lowest ID is preferred: of each pair of servers, the one with the higher ID opens the election connection, so the

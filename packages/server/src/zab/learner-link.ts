@@ -64,8 +64,6 @@ export class LearnerLink {
   zxid: Zxid = -1;
   /** The connection is closed if no packet arrives by this time. */
   deadlineMs: number;
-  /** Whether the learner has sent a HEARTBEAT, which it then does regularly. */
-  sendsHeartbeats = false;
   /** Whether the learner has responded to DRAIN. */
   isDrained = false;
   /** The zxid of the last DURABLE on this connection, or -1. */

@@ -312,7 +312,7 @@ export class LearnerLinks {
 
   #handlePacket(learner: LearnerLink, packet: BorrowedPacket): void {
     const synced = learner.phase >= LinkPhase.synced;
-    // A learner sends heartbeats even if nothing reaches it. They must not keep this server serving beyond syncLimit.
+    // A learner of 1.0.0-rc.2 sends heartbeats, even if nothing reaches it. They must not extend syncLimit.
     if (packet.type !== QuorumPacketType.HEARTBEAT) this.#resetTimeout(learner);
     switch (packet.type) {
       case QuorumPacketType.FOLLOWERINFO:
@@ -337,7 +337,6 @@ export class LearnerLinks {
         break;
       case QuorumPacketType.HEARTBEAT:
         if (learner.phase !== LinkPhase.active || !hasCapability(learner.extension, Capability.fastFailover)) break;
-        learner.sendsHeartbeats = true;
         return;
       case QuorumPacketType.DRAIN:
         if (learner.phase !== LinkPhase.active || !hasCapability(learner.extension, Capability.heldConnections)) break;

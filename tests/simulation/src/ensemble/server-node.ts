@@ -108,6 +108,8 @@ export class ServerNode {
   readonly corruptedLogs = new Set<string>();
   /** Called when the server has logged a warning or an error, or has failed to start with `error`. */
   onProblem: (error?: unknown) => void = () => {};
+  /** Called for each entry of the server's log. */
+  onLog: (record: LogRecord) => void = () => {};
   /** Called when a start has succeeded. */
   onUp: () => void = () => {};
   /** Called when the server fails to start because of its files. Returns whether the failure is expected. */
@@ -409,6 +411,7 @@ export class ServerNode {
     const { sim, committedHistory } = this.#options;
     const text = `${level} ${message}${fieldsText(fields)}`;
     sim.trace.add(this.name, "log", text);
+    this.onLog(record);
     if (level === "error" || level === "warn") this.onProblem();
     if (level === "error" && !this.#explains(record)) {
       committedHistory.report(violation("a healthy server logs no error", `${this.name}: ${text}`, this.name));

@@ -115,7 +115,7 @@ for (const { from, to, within } of [
 for (const [description, ids, stallMs] of [
   ["the leader", [3], 1700],
   ["a follower", [1], 7000],
-  ["both followers", [1, 2], 1700],
+  ["both followers", [1, 2], 7000],
   ["every member", [1, 2, 3, 4], 7000],
 ] as const) {
   test(`a stall of ${description} for ${stallMs} ms ends no term, and clients are answered after it`, async () => {

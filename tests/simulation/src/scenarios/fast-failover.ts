@@ -3,9 +3,11 @@
  * clients sooner than without the setting. See docs/internals/fast-failover.md. The server with the highest ID leads first.
  */
 import assert from "node:assert/strict";
+import { QuorumPacketType } from "@vivarium/core/protocol";
 import { ping, type RawClient } from "@vivarium/test-support";
 import type { Edit } from "@vivarium/test-support/mutants";
 import type { ServerNode } from "../ensemble/server-node.ts";
+import { QUORUM_PORT } from "./packet-gate.ts";
 import type { Scenario } from "./scenario.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedClusterOptions } from "./topology.ts";
@@ -102,6 +104,14 @@ const ANNOUNCED_MULTIS: readonly Edit[] = [
   { file: LONG_STEPS, from: "config.sslQuorum || config.portUnification", to: "true" },
 ];
 
+/** The learners of 1.0.0-rc.2 do. */
+const LEARNERS_SEND_HEARTBEATS: Edit = {
+  file: LEARNER_FAILOVER,
+  from: "this.#heartbeats++;",
+  to: `this.#heartbeats++;
+    this.#options.stream.send({ type: ${QuorumPacketType.HEARTBEAT}, zxid: -1, data: null, authinfo: null });`,
+};
+
 const ADDED_TIMEOUT = {
   file: "ensemble/leader/serving-leader.ts",
   from: "failover === null ? 0 : settings.timeouts.syncTimeoutMs",
@@ -142,6 +152,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: [],
     title: "nothing reaches the followers, whose heartbeats still reach the leader",
+    setupEdits: [LEARNERS_SEND_HEARTBEATS],
     async run() {
       // The followers cannot leave early, so the leader has only its own syncLimit to go by.
       const { cluster, holder, leader } = await open(3, SLOW_OBSERVER);
@@ -165,11 +176,47 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: [],
-    title: "the leader is partitioned, and steps down after 2 s",
+    title: "the leader is partitioned and replaced, and answers its client until syncLimit",
     async run() {
       const { cluster, holder, leader } = await open(3);
+      const { followers, sim } = cluster;
+      const startMs = sim.loop.nowMs;
       cluster.isolate(leader);
-      await holder.assertAnsweredFor([1700, 2300]);
+      await holder.pingFor(3000);
+      assert.ok(followers.some(({ role }) => role === "leader"));
+      await holder.assertAnsweredFor(UNTIL_SYNC_LIMIT, startMs);
+      await holder.assertExpiresOnTime();
+    },
+  },
+  {
+    about: [],
+    title: "the leader's quorum connections stall, and only its own votes can still reach a follower",
+    async run() {
+      const { cluster, leader } = await open(3);
+      const { followers, sim } = cluster;
+      // The leader's silence begins first, so its own timeout would run out before that of the followers.
+      for (const follower of followers) cluster.partitionOneWay(follower, leader);
+      await cluster.advance(300);
+      sim.network.deliveryFilter = ({ remoteAddress, remotePort }, bytes) =>
+        remoteAddress === leader.machine.address && remotePort === QUORUM_PORT ? 0 : bytes.length;
+      await cluster.until("a follower leads", () => followers.some(({ role }) => role === "leader"), 3000);
+    },
+  },
+  {
+    about: [],
+    title: "all links between the servers stall for 2.6 s again and again, and a dead client's session expires",
+    async run() {
+      const { cluster, leader } = await open(3);
+      const { session, connection } = await cluster.rawSession(cluster.firstThree[0], null, SESSION_MS);
+      connection.destroy();
+      for (let stalls = 0; stalls < 3; stalls++) {
+        await cluster.advance(3000);
+        for (const server of cluster.servers) cluster.isolate(server);
+        await cluster.advance(2600);
+        cluster.heal();
+      }
+      assert.equal(leader.countEvents("termEnded"), 0);
+      assert.ok(!leader.running.server.tree.sessions.has(session.sessionId), "the session has expired");
     },
   },
   {

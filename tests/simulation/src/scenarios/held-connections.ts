@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { CreateMode } from "@vivarium/client";
 import { AddWatchMode, CONFIG_PATH, EventType, QuorumPacketType } from "@vivarium/core/protocol";
-import { addWatch, create, exists, getData, type RawClient, summarizePackets } from "@vivarium/test-support";
+import { addWatch, create, exists, getData, type RawClient, reconfig, summarizePackets } from "@vivarium/test-support";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { OPERATOR } from "../ensemble/zoo-cfg.ts";
 import { crash, isAnswered, LONG_HOLD, letsCommit, replaceLeader, resetLinks, SETTLE_MS } from "./leader-change.ts";
@@ -163,6 +163,47 @@ const uncommittedEvents = UNCOMMITTED_CASES.map(
 const order: readonly Scenario[] = [
   {
     about: [],
+    title: "a client writes while its session is closing, and a handover drops the closeSession",
+    async run() {
+      const config = () => ["tickTime=2000", "reconfigEnabled=true", "skipACL=yes"];
+      const cluster = await SimulatedCluster.open({ config });
+      const [s1, s2, s3] = cluster.firstThree;
+      const client = await cluster.rawSession(s3);
+      const operator = await cluster.rawSession(s3);
+      // The leader stops proposing after the drain, and then waits for its successor's answer to a PING.
+      let isCommitted = false;
+      cluster.startHoldingBefore(s3, s1, ({ type }) => {
+        isCommitted ||= type === QuorumPacketType.COMMITANDACTIVATE;
+        return isCommitted && type === QuorumPacketType.PING;
+      });
+      await operator.call(reconfig({ joiningServers: "leader=1" }));
+      await cluster.advance(600);
+      s3.running.server.closeSession(client.session.sessionId);
+      client.send(create("/first"));
+      await cluster.advance(5);
+      assert.equal(s3.role, "leader");
+      cluster.heal();
+      await cluster.waitUntilNotServing(s3);
+      await cluster.waitUntilServing();
+      await cluster.advance(SETTLE_MS);
+      client.send(create("/second"));
+      await cluster.advance(SETTLE_MS);
+      assert.notEqual(await cluster.read(s2, "/second"), null, "the connection continues");
+      assert.notEqual(await cluster.read(s2, "/first"), null, "no request is skipped");
+      await cluster.assertConverges();
+    },
+    mutants: [
+      {
+        bug: "the request of a closing session is dropped",
+        file: "requests/request-dispatcher.ts",
+        from: "return this.#keepUnprocessed(connection);",
+        to: "return;",
+        fails: /no request is skipped/,
+      },
+    ],
+  },
+  {
+    about: [],
     title: "a term ends while a write is in progress",
     async run() {
       const cluster = await SimulatedCluster.open();
@@ -263,6 +304,13 @@ const HANDOVERS = [
       const { zk } = await cluster.connect(cluster.leader);
       await cluster.waitFor(zk.addAuth("digest", OPERATOR.password));
       return { staying: cluster.servers, begin: () => zk.reconfig({ leader: 1 }) };
+    },
+  },
+  {
+    cause: "its disk has stalled",
+    async prepare(cluster: SimulatedCluster) {
+      const { leader, followers } = cluster;
+      return { staying: followers, begin: async () => cluster.disks.setSyncLatency(leader, 5000, /log\./) };
     },
   },
 ] as const;

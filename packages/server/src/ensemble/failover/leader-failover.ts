@@ -3,7 +3,8 @@ import type { Clock, LogThrottle, Timer } from "@vivarium/core/runtime";
 import type { Leader, Membership } from "../../zab/index.ts";
 import type { ElectionDriver } from "../election/election-driver.ts";
 import type { LearnerStreams } from "../leader/learner-streams.ts";
-import { SILENT_HEARTBEATS, Silence } from "./silence.ts";
+import { LeadershipCheck } from "./leadership-check.ts";
+import { SILENT_HEARTBEATS } from "./silence.ts";
 
 export interface LeaderFailoverOptions {
   readonly clock: Clock;
@@ -13,18 +14,17 @@ export interface LeaderFailoverOptions {
   readonly streams: LearnerStreams;
   readonly membership: Membership;
   readonly election: Pick<ElectionDriver, "hasAnnounced">;
-  isExcused(serverId: number): boolean;
-  stepDown(reason: string): void;
+  /** See `LeadershipCheckOptions.confirm`. */
+  confirm(id: number): void;
 }
 
 /**
- * The leader's part of `fastFailover`. It decides whether the short timeout applies, tells the learners in its
- * heartbeats, and steps down when a quorum has been silent for that long. See docs/internals/fast-failover.md.
+ * The leader's part of `fastFailover`. It decides whether the short timeout applies to the learners, and tells them
+ * in its heartbeats. The leader itself has no short timeout. See docs/internals/fast-failover.md.
  */
 export class LeaderFailover {
+  readonly check: LeadershipCheck;
   readonly #options: LeaderFailoverOptions;
-  /** The silence of each other voter. A follower that is still syncing has no entry. */
-  #silences = new Map<number, Silence>();
   /** The servers that prevented the short timeout at the last heartbeat, as in the log; null before the first. */
   #loggedServers: string | null = null;
   #hasShortTimeouts = false;
@@ -32,6 +32,7 @@ export class LeaderFailover {
 
   constructor(options: LeaderFailoverOptions) {
     this.#options = options;
+    this.check = new LeadershipCheck(options);
   }
 
   /** What the latest heartbeat has said. */
@@ -50,27 +51,10 @@ export class LeaderFailover {
   }
 
   #onHeartbeat(): void {
-    const { leader, streams, membership, heartbeatMs, stepDown } = this.#options;
     this.start();
     this.#decideTimeouts();
-    streams.sendHeartbeats(this.hasShortTimeouts);
-    this.#measureSilences();
-    if (!this.hasShortTimeouts || !leader.isActive) return;
-    if (membership.hasQuorum((id) => this.#silences.get(id)?.isLong !== true)) return;
-    stepDown(`no quorum has been heard for ${Math.round(SILENT_HEARTBEATS * heartbeatMs)} ms (fastFailover)`);
-  }
-
-  #measureSilences(): void {
-    const { leader, streams, membership, isExcused } = this.#options;
-    const silences = new Map<number, Silence>();
-    for (const id of membership.allKnownVoters) {
-      const learner = leader.learners.linkOf(id);
-      if (id === membership.id || learner?.sendsHeartbeats === false) continue;
-      const silence = this.#silences.get(id) ?? new Silence();
-      silence.onHeartbeat(learner === undefined ? null : streams.get(learner.link), isExcused(id));
-      silences.set(id, silence);
-    }
-    this.#silences = silences;
+    this.#options.streams.sendHeartbeats(this.#hasShortTimeouts);
+    this.check.onHeartbeat(this.#hasShortTimeouts);
   }
 
   /** Decides whether the short timeout applies now, and logs each change. */

@@ -1,12 +1,5 @@
 import { bool } from "@vivarium/core/jute";
-import {
-  type BorrowedPacket,
-  type Notification,
-  packetData,
-  QuorumPacketType,
-  quorumPacket,
-  ServerState,
-} from "@vivarium/core/protocol";
+import { type BorrowedPacket, type Notification, packetData, ServerState } from "@vivarium/core/protocol";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { Membership } from "../../zab/index.ts";
@@ -33,13 +26,13 @@ export interface LearnerFailoverOptions {
 }
 
 /**
- * A learner's part of `fastFailover`. It sends heartbeats, and leaves a silent leader once a quorum of voters agrees. A
+ * A learner's part of `fastFailover`. It leaves a silent leader once a quorum of voters agrees. A
  * silence that only this server sees is a fault of its own connection, and leaving would disconnect its clients for
  * nothing. See docs/internals/fast-failover.md.
  */
 export class LearnerFailover {
   readonly #options: LearnerFailoverOptions;
-  readonly #silence = new Silence();
+  readonly #silence: Silence;
   /** The voters that have agreed during the current silence, each with the value of `#heartbeats` at that time. */
   readonly #reports = new Map<number, number>();
   #heartbeats = 0;
@@ -48,6 +41,7 @@ export class LearnerFailover {
 
   constructor(options: LearnerFailoverOptions) {
     this.#options = options;
+    this.#silence = new Silence(options.stream);
   }
 
   /** What the master's latest heartbeat has said. */
@@ -60,10 +54,9 @@ export class LearnerFailover {
     return this.#hasShortTimeouts && this.#silence.isLong;
   }
 
-  /** Sends a heartbeat now, and then regularly until `stop`. */
+  /** Checks the master's silence at the interval of its heartbeats, until `stop`. */
   start(): void {
-    const { clock, heartbeatMs, stream } = this.#options;
-    stream.send(quorumPacket(QuorumPacketType.HEARTBEAT, -1));
+    const { clock, heartbeatMs } = this.#options;
     this.#timer = clock.setTimer(heartbeatMs, () => this.#onHeartbeat(), { background: true });
   }
 
@@ -86,11 +79,11 @@ export class LearnerFailover {
   }
 
   #onHeartbeat(): void {
-    const { membership, election, masterId, stream, isExcused, onHeartbeat } = this.#options;
+    const { membership, election, masterId, isExcused, onHeartbeat } = this.#options;
     this.start();
     onHeartbeat(this.#hasShortTimeouts);
     this.#heartbeats++;
-    this.#silence.onHeartbeat(stream, isExcused(masterId));
+    this.#silence.onHeartbeat(isExcused(masterId));
     if (!this.isMasterSilent) return this.#reports.clear();
     for (const id of membership.allKnownVoters) if (id !== membership.id && election.isPollable(id)) election.poll(id);
     this.#leaveIfAgreed();

@@ -10,24 +10,26 @@ export function heartbeatMsFor(syncTimeoutMs: number): number {
 }
 
 /**
- * Measures for how long nothing has arrived from one peer. It counts this server's own heartbeats instead of time, so a
- * stall of this process, however long, is only one of them.
+ * Measures for how long nothing has arrived from a leader or observer master. It counts the heartbeat intervals of this
+ * server's own timer instead of time, so a stall of this process, however long, is only one of them.
  */
 export class Silence {
+  readonly #stream: PacketStream;
   #heartbeats = 0;
-  #stream: PacketStream | null = null;
   #receivedBytes = 0;
 
+  constructor(stream: PacketStream) {
+    this.#stream = stream;
+  }
+
   /**
-   * Call this at every heartbeat.
-   * @param stream the connection to the peer; null if there is none
+   * Call this once per heartbeat interval.
    * @param isExcused whether the peer has announced a long step, whose time does not count
    */
-  onHeartbeat(stream: PacketStream | null, isExcused: boolean): void {
-    if (stream !== null && (stream !== this.#stream || stream.isPaused || this.#hasReceived)) this.#heartbeats = 0;
+  onHeartbeat(isExcused: boolean): void {
+    if (this.#stream.isPaused || this.#hasReceived) this.#heartbeats = 0;
     else if (!isExcused) this.#heartbeats++;
-    this.#stream = stream;
-    this.#receivedBytes = stream?.totalReceivedBytes ?? 0;
+    this.#receivedBytes = this.#stream.totalReceivedBytes;
   }
 
   /** Whether the peer has been silent for the short timeout, and still is. */
@@ -36,6 +38,6 @@ export class Silence {
   }
 
   get #hasReceived(): boolean {
-    return (this.#stream?.totalReceivedBytes ?? 0) !== this.#receivedBytes;
+    return this.#stream.totalReceivedBytes !== this.#receivedBytes;
   }
 }

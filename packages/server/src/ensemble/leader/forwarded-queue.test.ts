@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
 import { KillableClock, TurnClock, VirtualClock } from "@vivarium/core/runtime";
 import { ServerStats } from "../../metrics/index.ts";
+import { OPEN_GATE } from "../../requests/index.ts";
 import { Scheduler } from "../../scheduler/index.ts";
 import { ForwardedQueue } from "./forwarded-queue.ts";
 
@@ -24,6 +25,7 @@ function burst(limitBytes = Number.POSITIVE_INFINITY) {
     stats,
     turn,
     scheduler: new Scheduler(clock),
+    writeGate: OPEN_GATE,
     limitBytes,
     handle: (forwarded) => handled.push(forwarded.type === "request" && forwarded.packet.data?.[0]),
     isConnected: ({ link }) => !closed.has(link),

@@ -2,7 +2,7 @@ import { Fifo } from "@vivarium/core/base";
 import type { QuorumPacket } from "@vivarium/core/protocol";
 import type { Clock, TurnClock } from "@vivarium/core/runtime";
 import type { ServerStats } from "../../metrics/index.ts";
-import { LIGHT_WRITE_BYTES } from "../../requests/index.ts";
+import { LIGHT_WRITE_BYTES, type WriteGate } from "../../requests/index.ts";
 import type { Scheduler, Task } from "../../scheduler/index.ts";
 import type { LeaderOutput } from "../../zab/index.ts";
 import { requestBytes } from "./forwarded-limits.ts";
@@ -25,6 +25,8 @@ export interface ForwardedQueueOptions {
   readonly turn: TurnClock;
   readonly stats: ServerStats;
   readonly scheduler: Scheduler;
+  /** While it is closed, all requests wait. They then take the memory that they would otherwise take as proposals. */
+  readonly writeGate: WriteGate;
   /** Above this many queued bytes, requests are handled immediately, however long the event-loop turn takes. */
   readonly limitBytes: number;
   handle(forwarded: Forwarded): void;
@@ -46,14 +48,14 @@ export class ForwardedQueue {
   readonly #task: Task;
   #waitingBytes = 0;
   #uncheckedCount = 0;
-  /** True from the moment that a turn runs out of time until the task has emptied the queue. */
+  /** True from the moment that a turn runs out of time, or the gate is closed, until the task has emptied the queue. */
   #isDeferred = false;
   #isStopped = false;
 
   constructor(options: ForwardedQueueOptions) {
     this.#options = options;
     this.#task = options.scheduler.task(
-      () => !this.#isStopped && this.#handleNext(),
+      () => !this.#isStopped && this.#mayHandle() && this.#handleNext(),
       () => this.#afterSteps(),
     );
   }
@@ -69,13 +71,22 @@ export class ForwardedQueue {
   push(forwarded: Forwarded): void {
     const { clock, stats } = this.#options;
     stats.pipeline.forwardedQueueSize.add(this.#waiting.length);
-    if (!this.#isDeferred) {
+    if (!this.#isDeferred && this.#mayHandle()) {
       stats.pipeline.forwardedWait.add(0);
       return this.#handleNow(forwarded);
     }
+    this.#isDeferred = true;
     this.#waiting.push({ forwarded: copyOf(forwarded), queuedMs: clock.monotonicMs() });
     this.#waitingBytes += sizeOf(forwarded);
-    while (this.#waitingBytes > this.#options.limitBytes) this.#handleNext();
+    while (this.#waitingBytes > this.#options.limitBytes && this.#mayHandle()) this.#handleNext();
+  }
+
+  /** Whether the gate is open. If not, the task runs when it opens. */
+  #mayHandle(): boolean {
+    const { writeGate } = this.#options;
+    if (writeGate.isOpen()) return true;
+    writeGate.whenOpen(this.#task.schedule);
+    return false;
   }
 
   /** Drops the queued requests at the end of the term. */

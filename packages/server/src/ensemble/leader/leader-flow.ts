@@ -44,7 +44,9 @@ export class LeaderFlow {
     const { bufferedBytes } = streams;
     buffers.set(inFlightBytes + bufferedBytes + memberLog.bufferedBytes);
     streams.throttleNonVoters(inFlightBytes > limits.outstandingBytes);
-    const isDiskBehind = memberLog.unflushedBytes - leader.outstandingBytes > limits.diskBacklogBytes;
+    // A handover admits no more writes, and needs the commits of those in flight.
+    const isDiskBehind =
+      !leader.isHandingOver && memberLog.unflushedBytes - leader.outstandingBytes > limits.diskBacklogBytes;
     if (!isDiskBehind && !this.#holdsCommits && bufferedBytes <= THROTTLE_THRESHOLD * limits.backlogBytes) return;
 
     streams.shedNonVoters();

@@ -77,6 +77,7 @@ export class LeaderTerm implements Term {
       sessionSecret: this.#sessionSecret,
       maxEpochJump: config.maxEpochJump,
       drainTimeoutMs: peer.drainTimeoutMs,
+      transferTimeoutMs: config.leaderTransferTimeoutMs,
       identity: {
         clusterId: peer.identity.clusterId,
         freshId: formatClusterId(environment.random.bytes(CLUSTER_ID_BYTES)),
@@ -119,8 +120,8 @@ export class LeaderTerm implements Term {
       holdCommits: (isHeld) => this.#driver.input({ type: "holdCommits", isHeld }),
     });
     const { heartbeatMs } = peer.settings;
-    const stepDown = (reason: string): void => this.abandon(reason);
-    const parts = { ...peer, clock, leader: this.#leader, streams: this.#streams, stepDown };
+    const confirm = (id: number): void => this.#driver.input({ type: "confirm", id });
+    const parts = { ...peer, clock, leader: this.#leader, streams: this.#streams, confirm };
     this.#failover = heartbeatMs === null ? null : new LeaderFailover({ ...parts, heartbeatMs });
   }
 
@@ -286,6 +287,8 @@ export class LeaderTerm implements Term {
         return this.#serving?.receive(output);
       case "drain":
         return this.server?.prepareHandover(output.forMs, () => this.#driver.input({ type: "drained" }));
+      case "confirmed":
+        return this.#failover?.check.onConfirmed(output.id);
       case "synced":
         return this.#serving?.completeSync(output.id);
       case "send":

@@ -18,7 +18,7 @@ import {
 import type { ClientConnection, ClientListener, PendingRequest } from "../../connections/index.ts";
 import { FencedPath, readForwardedWrite } from "../../extensions/index.ts";
 import { SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
-import { LeaderPath, type OwnedWrite } from "../../requests/index.ts";
+import { LeaderPath, OPEN_GATE, type OwnedWrite, type WriteGate } from "../../requests/index.ts";
 import { ContainerReaper, crc32, type ZooKeeperServer } from "../../service/index.ts";
 import { leaderSessionCheck, type Session, SessionExpiry, SessionTracker } from "../../sessions/index.ts";
 import type { WriteRequest } from "../../tree/index.ts";
@@ -94,6 +94,7 @@ export class ServingLeader {
   readonly #resumptions: ResumptionLog;
   readonly #expiry: SessionExpiry;
   readonly #path: FencedPath<ClientConnection, PendingRequest>;
+  readonly #writeGate: WriteGate;
   readonly #forwardedQueue: ForwardedQueue;
   readonly #containerReaper: ContainerReaper;
   readonly #flushTimes: FlushTimes;
@@ -114,6 +115,7 @@ export class ServingLeader {
     this.#machine = machine;
     this.#driver = driver;
     this.#streams = streams;
+    this.#writeGate = options.failover?.check ?? OPEN_GATE;
     this.#zxid = machine.nextZxid - 1;
     this.#flushTimes = new FlushTimes(options.stats);
     const sessions = new SessionTracker({
@@ -131,6 +133,7 @@ export class ServingLeader {
     const server = servers.forTerm(machine.epoch, sessions, {
       writeWindowBytes: limits.writeWindowBytes,
       hasCapableLeader: true,
+      writeGate: this.#writeGate,
     });
     this.server = server;
     const path = this.#newLeaderPath();
@@ -153,6 +156,7 @@ export class ServingLeader {
       stats: server.stats,
       scheduler: server.scheduler,
       turn: server.listener.turn,
+      writeGate: this.#writeGate,
       limitBytes: Math.min(QUEUE_LIMIT_FACTOR * internalSizes.heavyWriteWindowBytes, limits.outstandingBytes),
       handle: (forwarded) => this.#handleLearnerMessage(forwarded),
       isConnected: ({ link }) => streams.isOpen(link),
@@ -414,6 +418,7 @@ export class ServingLeader {
   completeSync(id: number): void {
     const done = this.#syncs.get(id);
     this.#syncs.delete(id);
-    if (done !== undefined) this.server.committer.whenApplied(done);
+    // The answer releases the writes behind the sync.
+    if (done !== undefined) this.#writeGate.whenOpen(() => this.server.committer.whenApplied(done));
   }
 }

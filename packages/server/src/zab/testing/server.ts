@@ -384,6 +384,7 @@ export class TestServer {
         return world.checker.checkNewLeader(id, output.epoch, this.tree);
       case "stepDown":
         return this.#stepDown({ ...output, reload: false });
+      case "confirmed":
       case "drain":
       case "synced":
       case "clusterIdConfirmed":

@@ -240,6 +240,8 @@ function parseInput(kind: string, tokens: readonly string[]): Input {
       return { type, isHeld: first === "yes" };
     case "commonPoint":
       return { type, link: Number(first), point: { zxid: parseZxid(rest[0]), checksum: null, isLast: true } };
+    case "confirm":
+      return { type, id: Number(first) };
     case "transfer":
       return { type, timeoutMs: Number(first) };
     case "start":
@@ -315,6 +317,7 @@ function membershipTokens({ type, data }: QuorumPacket): string[] {
  *   delivered 1.3                                adds to the committed log, ahead of its `committed` input
  *   tick 500                                     sets the time; likewise `busy 500`
  *   transfer 50                                  starts a leadership transfer with this timeout
+ *   confirm 1                                    the leader has paused, and asks a quorum whether it still leads
  *   syncProgress 7 500                           500 more bytes of the sync; the minimum rate is 1 per millisecond
  *   committedLog                                 prints the committed log
  *   leader … voters=1,2 oracle=no                the oracle does not permit this voter to continue alone
