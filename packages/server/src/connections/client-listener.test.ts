@@ -100,7 +100,6 @@ test("input that arrives on many connections at once is processed in order over 
   const { clock, log, listener } = setup(0);
   const processed: string[] = [];
   listener.service = {
-    delaysSessions: () => false,
     readHandshake: () => true,
     applyCommitted: () => undefined,
     connect: ({ peer }: ClientConnection) => {

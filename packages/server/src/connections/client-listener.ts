@@ -44,8 +44,6 @@ export interface ListenerLimits extends IdleLimits {
 export interface ClientService {
   readonly mayReceiveEvent: ConnectionHost["mayReceiveEvent"];
   readonly watchBytesOf: ConnectionHost["watchBytesOf"];
-  /** Whether ConnectRequests must wait. If so, `retry` is called when they may proceed, unless the term ends first. */
-  delaysSessions(retry: () => void): boolean;
   /**
    * Checks the first frame for a variant of the ConnectRequest. Returns false if the connection has been refused, or if
    * more bytes must arrive first.
@@ -136,7 +134,6 @@ export class ClientListener implements ConnectionHost {
   readonly #deferred = new Fifo<ClientConnection>();
   readonly #deferredInput: Task;
   readonly #parked: ParkedConnections;
-  readonly #releaseParked = (): void => this.#parked.release();
   #service: ClientService | null = null;
   /**
    * The service that looks after the connections' watches: the current one, or the previous one while it has left held
@@ -297,6 +294,8 @@ export class ClientListener implements ConnectionHost {
     this.held.holdOrClose(withSessions, term, reason);
     this.#service?.suspend(this.held.connections());
     this.#service = null;
+    // This member is cut off or has a stalled disk, so it will not serve them soon.
+    if (term === "sync_limit") this.#parked.release();
     this.#releaseEndedService();
   }
 
@@ -511,7 +510,6 @@ export class ClientListener implements ConnectionHost {
       const first = connection.receiveBuffer.frames.peekInt();
       if (first === undefined || this.#host.fourLetterWord(connection, first)) return;
       if (first >>> 16 === TLS_HANDSHAKE) throw new ProtocolError(TLS_REFUSED);
-      if (this.#service?.delaysSessions(this.#releaseParked)) this.#parked.startParking();
       if (this.#parked.tryPark(connection)) return;
       if (!connection.receiveBuffer.frames.next()) return;
       if (this.service?.readHandshake(connection) === false) return;

@@ -6,7 +6,7 @@ import { PauseReason } from "./read-control.ts";
 const MAX_PARK_MS = 1000;
 
 /**
- * Parks connections that arrive during a leadership transfer, or while a leader confirms that it still leads: they stay open but are not read until this server serves
+ * Parks connections that arrive during a leadership transfer: they stay open but are not read until this server serves
  * clients again. If they were refused, their clients would find the other servers in the same state, back off, and
  * reconnect late.
  */

@@ -35,6 +35,7 @@ import {
   isWrite,
   LocalSessionPath,
   OPEN_GATE,
+  type OwnedWrite,
   PipelineMeter,
   RequestDispatcher,
   SessionCloser,
@@ -120,7 +121,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
   readonly scheduler: Scheduler;
   readonly sessions: Sessions;
   readonly sessionCloser: SessionCloser = new SessionCloser(this, (id) =>
-    this.#submitInternal(id, OpCode.closeSession, new Uint8Array(0)),
+    this.#submitInternal(internalWrite(id, OpCode.closeSession, new Uint8Array(0))),
   );
   readonly extensions: Extensions;
   readonly committer: Committer;
@@ -238,11 +239,12 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
 
   /** Deletes an empty container or an expired TTL node, unless it has changed in the meantime. */
   deleteContainer(path: string): void {
-    this.#submitInternal(0n, OpCode.deleteContainer, encode(PathRequest, { path }));
+    this.#submitInternal(internalWrite(0n, OpCode.deleteContainer, encode(PathRequest, { path })));
   }
 
-  #submitInternal(sessionId: bigint, type: number, record: Uint8Array): void {
-    this.#writeGate.whenOpen(() => this.#path.submit(internalWrite(sessionId, type, record), null, null));
+  /** @param connection for createSession, the connection that waits for it */
+  #submitInternal(write: OwnedWrite, connection: ClientConnection | null = null): void {
+    this.#writeGate.whenOpen(() => this.#path.submit(write, connection, null));
   }
 
   connectionOf(sessionId: bigint): ClientConnection | undefined {
@@ -304,12 +306,6 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
 
   watchBytesOf(watcher: Watcher): number {
     return this.tree.watches.heapBytesOf(watcher);
-  }
-
-  delaysSessions(retry: () => void): boolean {
-    if (this.#writeGate.isOpen()) return false;
-    this.#writeGate.whenOpen(retry);
-    return true;
   }
 
   readHandshake(connection: ClientConnection): boolean {
@@ -535,7 +531,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
       },
       createSession: (connection, session) => {
         const write = internalWrite(session.id, OpCode.createSession, encode(int, session.timeoutMs));
-        this.#path.submit(write, connection, null);
+        this.#submitInternal(write, connection);
       },
       resume: (resumption, answer) => {
         this.stats.revalidations++;

@@ -80,7 +80,7 @@ const sources: readonly Source[] = [
     (["new", "resumed"] as const).map(
       (kind): Source => ({
         what: `a ${kind} session on the ${role}`,
-        survivesElection: role === "leader",
+        survivesElection: false,
         async arrange(setup) {
           const { cluster, leader } = setup;
           const { session } = await cluster.rawSession(cluster.firstThree[1]);
@@ -271,6 +271,28 @@ export const scenarios: readonly Scenario[] = [
       await pause(cluster, followers, 3000);
       await cluster.until("the write", () => hasSucceeded(client), 200);
       assert.equal(countTermEnds(cluster), 0);
+      await cluster.assertConverges();
+    },
+  },
+  {
+    about: [],
+    title: "a client resumes its session on a leader that waits for longer than the session timeout to be confirmed",
+    async run() {
+      const { cluster, leader } = await open();
+      const { followers } = cluster;
+      const first = await cluster.rawSession(leader, null, 4000);
+      for (const { machine } of followers) machine.freeze();
+      await pause(cluster, [leader], SHORT_PAUSE_MS);
+      first.connection.destroy();
+      let client = first;
+      for (let attempts = 0; attempts < 4; attempts++) {
+        client = cluster.rawClient(leader);
+        client.sendConnectRequest({ ...first.session, timeOut: 4000 });
+        await cluster.advance(1800);
+      }
+      for (const { machine } of followers) machine.thaw();
+      await cluster.until("a ConnectResponse", () => client.connectResponse !== undefined, 200);
+      assert.equal(client.connectResponse?.timeOut, 4000);
       await cluster.assertConverges();
     },
   },

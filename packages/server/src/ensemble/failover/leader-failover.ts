@@ -51,9 +51,11 @@ export class LeaderFailover {
   }
 
   #onHeartbeat(): void {
+    const { streams } = this.#options;
     this.start();
     this.#decideTimeouts();
-    this.#options.streams.sendHeartbeats(this.#hasShortTimeouts);
+    streams.sendHeartbeats(this.#hasShortTimeouts);
+    streams.flush();
     this.check.onHeartbeat(this.#hasShortTimeouts);
   }
 

@@ -122,7 +122,7 @@ export class ServingLeader {
       ...config,
       ids: servers.sessionIds,
       listening: options.listener.listening,
-      logResumption: (id, done) => this.#resumptions.log(id, done),
+      logResumption: (id, done) => this.#writeGate.whenOpen(() => this.#resumptions.log(id, done)),
     });
     this.#sessions = sessions;
     this.#reportedSessions = new ReportedSessions({
@@ -419,6 +419,6 @@ export class ServingLeader {
     const done = this.#syncs.get(id);
     this.#syncs.delete(id);
     // The answer releases the writes behind the sync.
-    if (done !== undefined) this.#writeGate.whenOpen(() => this.server.committer.whenApplied(done));
+    if (done !== undefined) this.server.committer.whenApplied(() => this.#writeGate.whenOpen(done));
   }
 }
