@@ -189,11 +189,12 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       checkBeforePurge: async (tree) => checkAgainstData(config, tree),
     });
     this.openDatabase = database;
+    const hasLeader = (): boolean => (this.#cycle?.term ?? null) !== null;
     const restriction = new VoteRestriction({
       ...this.options,
       database,
       election: () => this.#cycle?.election,
-      leaderId: () => this.#cycle?.term?.leaderId,
+      hasLeader,
       onLifted: () => this.#cycle?.onRestrictionChanged(),
       fail,
     });
@@ -201,8 +202,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       ...this.options,
       membership,
       database,
-      hasLeader: () => (this.#cycle?.term ?? null) !== null,
-      isUnanimous: (leader) => this.#cycle?.election.isUnanimous(leader) ?? false,
+      hasLeader,
     });
     const membershipApplier = new MembershipApplier({
       membership,

@@ -347,7 +347,7 @@ export class TermCycle {
     { isHandover, wantsSnapshot }: Electing,
   ): Term {
     const { vote, repair } = options;
-    const { cxids } = this.#options;
+    const { cxids, logger } = this.#options;
     const { membership, identity } = this.#member;
     return new LearnerTerm({
       ...options,
@@ -355,6 +355,7 @@ export class TermCycle {
       wantsSnapshot,
       electedCluster: isHandover ? (identity.fencingId ?? undefined) : this.election.clusterIdOf(vote.leader),
       cxids,
+      logger,
       election: this.election,
     });
   }

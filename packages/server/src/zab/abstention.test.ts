@@ -93,13 +93,13 @@ for (const { name, notifications } of lateVoters) {
         );
     machine.step({ type: "look", zxid: 5, peerEpoch: 1, abstains: true }, 0);
     receive(machine, [[3, FOLLOWING, 5], [4, FOLLOWING, 5], [5, LEADING, 5], ...notifications]);
-    assert.equal(machine.isUnanimous(5), false);
+    assert.deepEqual(machine.votersNotReporting(5), [2]);
     assert.deepEqual(query(0), [[2, LOOKING, NO_VOTE]]);
     assert.deepEqual(query(100), [], "queries are rate-limited");
     assert.deepEqual(query(1000), [[2, LOOKING, NO_VOTE]]);
 
     receive(machine, [[2, FOLLOWING, 5]]);
-    assert.equal(machine.isUnanimous(5), true);
+    assert.deepEqual(machine.votersNotReporting(5), []);
     assert.deepEqual(query(2000), []);
     assert.equal(machine.state, OBSERVING);
   });

@@ -331,12 +331,7 @@ export class FastLeaderElection {
     }
   }
 
-  /** Whether every other voter has reported this leader to an abstaining member since its election began. */
-  isUnanimous(leader: number): boolean {
-    return this.votersNotReporting(leader).length === 0;
-  }
-
-  /** The voters that keep {@link isUnanimous} false. */
+  /** The other voters that have not reported this leader to an abstaining member since its election began. */
   votersNotReporting(leader: number): number[] {
     const { id, membership } = this.#options;
     return membership.voters.filter((voter) => voter !== id && this.#reportedLeaders.get(voter) !== leader);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseMembership } from "@vivarium/core/protocol";
+import fc from "fast-check";
 import { hierarchical, majority, quorumVerifier } from "./quorum-verifier.ts";
 
 const set =
@@ -49,3 +50,35 @@ test("observers have no vote", () => {
   assert.deepEqual(verifier.voters, [1, 2]);
   assert.equal(verifier.hasQuorum(set(1, 3)), false);
 });
+
+test("a server can decide a quorum exactly if some quorum is none without it", () => {
+  const voter = fc.record({ group: fc.nat(2), weight: fc.nat(12) });
+  const property = fc.property(fc.array(voter, { minLength: 1, maxLength: 8 }), (voters) => {
+    const ids = voters.map((_, id) => id);
+    const groups = new Map([0, 1, 2].map((group) => [group, ids.filter((id) => voters[id]?.group === group)]));
+    const weights = new Map(voters.map(({ weight }, id) => [id, weight]));
+    const subsets = Array.from({ length: 2 ** ids.length }, (_, bits) => ids.filter((id) => (bits >> id) & 1));
+    for (const { hasQuorum, canDecide } of [majority(ids), hierarchical(ids, groups, weights)]) {
+      for (const id of [...ids, ids.length]) {
+        const decides = subsets.some((others) => hasQuorum(set(id, ...others)) && !hasQuorum(set(...others)));
+        assert.equal(canDecide(id), decides, `server ${id}`);
+      }
+    }
+  });
+  fc.assert(property);
+});
+
+for (const { title, others, decides } of [
+  { title: "is exact for 201 others of equal weight", others: Array<number>(201).fill(10), decides: false },
+  {
+    title: "gives up on 45 others whose subsets all differ in weight",
+    others: Array.from({ length: 45 }, (_, at) => 4 * 2 ** at),
+    decides: true,
+  },
+]) {
+  test(`canDecide ${title}`, () => {
+    const weights = new Map([1, ...others].entries());
+    const ids = [...weights.keys()];
+    assert.equal(hierarchical(ids, new Map([[1, ids]]), weights).canDecide(0), decides);
+  });
+}

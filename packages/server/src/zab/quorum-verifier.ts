@@ -18,7 +18,12 @@ export interface QuorumVerifier {
   /** Returns a server's voting weight. A server of weight 0 never leads. */
   weight(id: number): number;
   hasQuorum(set: ServerSet): boolean;
+  /** Whether some quorum is none without this server. Also true if the weights are too varied to find that out. */
+  canDecide(id: number): boolean;
 }
+
+/** Bounds the work of `canDecide`, which is a subset sum problem. */
+const MAX_DISTINCT_SUMS = 4096;
 
 export function quorumVerifier(membership: VersionedMembership): QuorumVerifier {
   const voters = membership.members.filter(({ role }) => role === Role.participant).map(({ id }) => id);
@@ -37,6 +42,7 @@ export function majority(voters: readonly number[], version = 0): QuorumVerifier
       for (const id of voters) if (set(id)) count++;
       return count > voters.length >> 1;
     },
+    canDecide: (id) => voters.includes(id),
   };
 }
 
@@ -64,5 +70,20 @@ export function hierarchical(
       }
       return satisfied * 2 > weightedGroups.length;
     },
+    // Each group can tip the majority of groups, so only the server's own group matters.
+    canDecide: (id) =>
+      weightedGroups.some(({ ids, total }) => canTipGroup(ids.filter((other) => other !== id).map(weight), total)),
   };
+}
+
+/** Whether some of the `others` have at most half of the `total` weight, and more than half with the remaining member. */
+function canTipGroup(others: readonly number[], total: number): boolean {
+  const ownWeight = others.reduce((rest, weight) => rest - weight, total);
+  if (ownWeight === 0) return false;
+  const sums = new Set([0]);
+  for (const weight of others) {
+    for (const sum of [...sums]) if ((sum + weight) * 2 <= total) sums.add(sum + weight);
+    if (sums.size > MAX_DISTINCT_SUMS) return true;
+  }
+  return [...sums].some((sum) => (sum + ownWeight) * 2 > total);
 }

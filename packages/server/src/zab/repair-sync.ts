@@ -8,6 +8,7 @@
  * @see Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018
  */
 import { type Zxid, zxidCounter } from "@vivarium/core/protocol";
+import type { Membership } from "./membership.ts";
 
 const ALIAS_OFFSET = 2 ** 40;
 
@@ -26,11 +27,12 @@ export interface RepairSyncOptions {
   readonly nowMs: number;
   /** initLimit plus syncLimit, in milliseconds: the longest that any leader or candidate lasts without a quorum. */
   readonly probationMs: number;
-  /**
-   * Whether the member can rule out that a later leader counts it towards a quorum. It can if its epoch files are
-   * intact and not ahead of this leader, if it is not a voter, or if every other voter follows this leader.
-   */
-  isLeaderCurrent(): boolean;
+  readonly membership: Membership;
+  readonly leader: number;
+  /** Whether the member may have accepted an epoch above this leader's, and would not honour that promise. */
+  mayHaveForgottenEpoch(): boolean;
+  /** The other voters that have not named this leader in an election notification. */
+  votersNotReporting(): readonly number[];
 }
 
 /**
@@ -41,10 +43,13 @@ export interface RepairSyncOptions {
  *   until it has everything up to the zxid of the first PING.
  * - Without its epoch files the member cannot tell a deposed leader from the current one, and may break a promise made to a
  *   candidate. Both give up within the probation time, so the member waits that long unless it can rule them out.
+ *
+ * @see docs/internals/restricted-votes.md#the-wait-after-a-sync
  */
 export class RepairSync {
   readonly #options: RepairSyncOptions;
   #target: Zxid | null = null;
+  #hasCopied = false;
 
   constructor(options: RepairSyncOptions) {
     this.#options = options;
@@ -60,7 +65,25 @@ export class RepairSync {
     this.#target ??= lastProposed;
     // (epoch, 0) is not a transaction: the leader has proposed nothing yet.
     if (zxidCounter(this.#target) > 0 && lastCommitted < this.#target) return false;
-    const options = this.#options;
-    return options.isLeaderCurrent() || nowMs - options.nowMs >= options.probationMs;
+    this.#hasCopied = true;
+    return this.probation(nowMs) === null;
   }
+
+  /** For which voters a member with a complete copy still waits, and for how long at most; null if it does not. */
+  probation(nowMs: number): { readonly voters: readonly number[]; readonly remainingMs: number } | null {
+    const options = this.#options;
+    const { membership, leader } = options;
+    const remainingMs = options.nowMs + options.probationMs - nowMs;
+    if (!this.#hasCopied || !options.mayHaveForgottenEpoch() || remainingMs <= 0) return null;
+    const voters = mayBreakPromise(membership, leader) ? options.votersNotReporting() : [];
+    return voters.length === 0 ? null : { voters, remainingMs };
+  }
+}
+
+/** Whether a candidate could overtake `leader` with a promise that this member has forgotten. */
+function mayBreakPromise({ id, committed, proposed, mayChange, oracle }: Membership, leader: number): boolean {
+  if (oracle !== null || proposed !== null) return true;
+  const isLeaderInEveryQuorum = !committed.hasQuorum((voter) => voter !== leader);
+  // A deposed leader may not know of a membership in which this member decides.
+  return !isLeaderInEveryQuorum && (mayChange || committed.canDecide(id));
 }

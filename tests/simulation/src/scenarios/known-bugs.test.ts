@@ -21,8 +21,8 @@ const rows: Row[] = page
     return { bugs: (cells[0] ?? "").split(", "), shownBy: cells[3] ?? "", line };
   });
 
-/** The number of bugs on the page: those collected from other projects, plus five found in Vivarium. */
-const EXPECTED = 168;
+/** The number of bugs on the page: those collected from other projects, plus those found in Vivarium. */
+const EXPECTED = 169;
 
 test("docs/internals/known-bugs.md lists every bug exactly once", () => {
   const bugs = rows.flatMap(({ bugs }) => bugs);

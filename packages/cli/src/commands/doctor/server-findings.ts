@@ -50,6 +50,17 @@ const notServing: Check = forEachServer(({ name, view }) => {
       remedy: "Wait while the numbers grow. If the sync keeps starting again, see docs/operations/sync.md.",
     };
   }
+  if (reason?.includes("to confirm the leader")) {
+    return {
+      kind: "not-serving",
+      severity: "error",
+      where: name,
+      cause: "This server has synced, but neither votes nor serves while it waits for another voter.",
+      evidence: [`${reason}.`],
+      remedy:
+        "Start the voters that it waits for, or let the time pass. Stop no other voter meanwhile. See docs/operations/repair.md.",
+    };
+  }
   if (reason !== undefined) {
     return {
       kind: "out-of-service",

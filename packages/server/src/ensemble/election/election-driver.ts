@@ -152,20 +152,12 @@ export class ElectionDriver {
     return this.#machine.historyOf(serverId);
   }
 
-  /**
-   * Whether every other voter has named `leader` as its leader in an election notification. Used while this server
-   * abstains from voting.
-   */
-  isUnanimous(leader: number): boolean {
-    return this.#machine.isUnanimous(leader);
-  }
-
-  /** The voters that keep {@link isUnanimous} false. */
+  /** The other voters that have not named `leader` in an election notification. Used while this server abstains. */
   votersNotReporting(leader: number): number[] {
     return this.#machine.votersNotReporting(leader);
   }
 
-  /** Asks the voters that keep {@link isUnanimous} false for their leader again. */
+  /** Asks the {@link votersNotReporting} for their leader again. */
   queryVoters(): void {
     // A voter that abstains too responds only if it is asked to.
     this.#isQuerying = true;

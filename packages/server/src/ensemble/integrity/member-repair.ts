@@ -44,8 +44,6 @@ export interface MemberRepairOptions {
   readonly database: Database;
   /** Whether this member has found a leader to copy from. */
   hasLeader(): boolean;
-  /** Whether every other voter has named `leader` as its leader in an election notification. */
-  isUnanimous(leader: number): boolean;
 }
 
 export interface LoadedData {
@@ -225,13 +223,11 @@ export class MemberRepair {
     return this.#conflict;
   }
 
-  /**
-   * Whether it is certain that no leader or candidate of a later epoch relies on this member. See `RepairSyncOptions`.
-   */
-  isLeaderCurrent(leader: number, epoch: number): boolean {
+  /** Whether a leader or candidate may rely on this member's promise of an epoch above `epoch`. See `RepairSync`. */
+  mayHaveForgottenEpoch(epoch: number): boolean {
     const { membership, database } = this.#options;
-    if (this.#trustsEpochs || !membership.isVoter(membership.id) || this.#options.isUnanimous(leader)) return true;
-    return this.#storedState?.epochsLost === false && database.storage.epochs.acceptedEpoch <= epoch;
+    if (this.#trustsEpochs || !membership.isVoter(membership.id)) return false;
+    return this.#storedState?.epochsLost !== false || database.storage.epochs.acceptedEpoch > epoch;
   }
 
   /**

@@ -142,14 +142,43 @@ test("a member that serves read-only clients names the voter that it waits for",
   await ensemble.end();
 });
 
-test("an emptied member that has copied the data names the voter that delays it", async () => {
-  const ensemble = await ensembleWithData({ servers: 5 });
-  const emptied = ensemble.member(1);
-  await ensemble.member(2).stop();
-  await emptied.kill();
-  emptied.wipe();
-  await emptied.start();
-  await ensemble.run(2000);
-  assert.match(outOfService(emptied), /server 2\b/);
-  await ensemble.end();
-});
+const LOST_EPOCHS: Record<string, (member: Member) => void> = {
+  "is emptied": (member) => member.wipe(),
+  joins(member) {
+    member.wipe();
+    member.settings = { joinExistingCluster: true };
+  },
+  "is repaired without its epochs": (member) => remove(member, /^acceptedEpoch$/),
+};
+
+for (const [name, lose] of Object.entries(LOST_EPOCHS)) {
+  /** Stops server 2, and restarts server 1 without its epochs. Any wait lasts for 100 s. */
+  const restart = async (settings: Member["settings"] = {}): Promise<[Ensemble, Member]> => {
+    const limits = { tickTime: 100, initLimit: 990, syncLimit: 10 };
+    const ensemble = await ensembleWithData({ servers: 5, settings: { ...limits, ...settings } });
+    const member = ensemble.member(1);
+    await ensemble.member(2).stop();
+    await member.kill();
+    lose(member);
+    await member.start();
+    await ensemble.run(5000);
+    return [ensemble, member];
+  };
+
+  test(`a member that ${name} says for whom and how long it waits after its sync`, async () => {
+    const [ensemble, member] = await restart();
+    assert.match(outOfService(member), /waiting for server 2 to confirm the leader.* serves in 9[56] s at the latest/);
+    await ensemble.run(90_000);
+    assert.equal(member.role, null);
+    assert.match(await ensemble.fourLetterWord(member, "srvr"), /^Reason: .*server 2 .* serves in [56] s/m);
+    assert.equal(member.logged("warn").filter((line) => /server 2 .* serves in \d+ s/.test(line)).length, 2);
+    await ensemble.until("the member serves", () => member.role === "follower", 7000);
+    await ensemble.end();
+  });
+
+  test(`a member that ${name} does not wait if it can decide no quorum`, async () => {
+    const [ensemble, member] = await restart({ "group.1": "1:2:3:4:5", "weight.1": 0, "weight.2": 0 });
+    await assertServes(ensemble, member, PATHS);
+    await ensemble.end();
+  });
+}

@@ -18,9 +18,9 @@ export interface VoteRestrictionOptions {
   readonly logger: Logger;
   readonly database: Database;
   /** Undefined while the data loads. */
-  election(): Pick<ElectionDriver, "abstains" | "missingVoters" | "isUnanimous" | "votersNotReporting"> | undefined;
-  /** The leader of the current term, if there is one. */
-  leaderId(): number | undefined;
+  election(): Pick<ElectionDriver, "abstains" | "missingVoters"> | undefined;
+  /** Whether this member has found a leader. Its term then explains any wait. */
+  hasLeader(): boolean;
   /** Called when the operator has lifted the restriction. */
   onLifted(): void;
   fail(message: string, error: Error): void;
@@ -62,14 +62,8 @@ export class VoteRestriction implements Repair {
   get explanation(): string | undefined {
     const { config, database } = this.#options;
     const election = this.#options.election();
-    const leader = this.#options.leaderId();
-    if (this.#stored === null || !election?.abstains) return undefined;
+    if (this.#stored === null || !election?.abstains || this.#options.hasLeader()) return undefined;
     const cause = `it may have lost writes (${this.#stored.reason})`;
-    if (leader !== undefined) {
-      if (this.isLeaderCurrent(leader)) return undefined;
-      const voters = serversText(election.votersNotReporting(leader));
-      return `${cause}, and serves once ${voters} can confirm the leader, or initLimit plus syncLimit ticks after its sync`;
-    }
     if (this.#startedWithoutVote && database.tree.lastProcessedZxid <= 0)
       return "it has no data and db.autocreate=false, so it is waiting for a leader that the other voters elect";
     if (election.missingVoters.length === 0) return undefined;
@@ -146,8 +140,8 @@ export class VoteRestriction implements Repair {
     return this.#options.database.storage.epochs.currentEpoch;
   }
 
-  isLeaderCurrent(leader: number): boolean {
-    return this.#stored?.epochsLost === false || this.#options.election()?.isUnanimous(leader) === true;
+  mayHaveForgottenEpoch(): boolean {
+    return this.#stored?.epochsLost !== false;
   }
 
   /** This member still has its identity, so the ordinary comparison with the leader applies. */
@@ -202,6 +196,7 @@ function showsEstablishedCluster({ extension, peerEpoch, zxid }: Notification): 
   return peerEpoch > 0 || zxid > 0 || clusterId !== undefined || isEstablished || isRestricted;
 }
 
-function serversText(ids: readonly number[]): string {
+/** Formats server IDs for a message, as in "servers 1 and 2". */
+export function serversText(ids: readonly number[]): string {
   return `${ids.length === 1 ? "server" : "servers"} ${new Intl.ListFormat("en-GB").format(ids.map(String))}`;
 }

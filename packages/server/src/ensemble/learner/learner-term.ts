@@ -15,6 +15,7 @@ import {
   type Zxid,
   zxidHex,
 } from "@vivarium/core/protocol";
+import type { Logger } from "@vivarium/core/runtime";
 import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { ZooKeeperServer } from "../../service/index.ts";
 import type { Session } from "../../sessions/index.ts";
@@ -31,6 +32,7 @@ import {
   type Vote,
 } from "../../zab/index.ts";
 import type { ElectionDriver } from "../election/election-driver.ts";
+import { serversText } from "../integrity/vote-restriction.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { proposedMembership } from "../membership/membership-applier.ts";
 import { assertDurableBeforeSent } from "../term/durable-before-sent.ts";
@@ -55,8 +57,13 @@ export interface LearnerTermOptions extends TermOptions {
   /** The confirmed cluster ID that the leader is expected to have, if it is known. */
   readonly electedCluster: ClusterId | undefined;
   readonly cxids: ForwardedCxids;
-  readonly election: Pick<ElectionDriver, "decline" | "queryVoters" | "poll" | "isPollable">;
+  readonly election: Pick<ElectionDriver, "decline" | "queryVoters" | "votersNotReporting" | "poll" | "isPollable">;
+  readonly logger: Logger;
 }
+
+/** A wait after the copy is first logged after this time, in which the voters that run have usually responded. */
+const FIRST_REMINDER_MS = 1000;
+const REMINDER_INTERVAL_MS = 60_000;
 
 /** The connection to the leader or observer master. */
 interface Master {
@@ -74,6 +81,8 @@ interface Copying {
   readonly name: "copying";
   /** Decides when the copy is complete; null if the term is ending. */
   readonly repairSync: RepairSync | null;
+  /** When a wait for other voters is logged next. */
+  remindAtMs: number;
 }
 
 /**
@@ -276,7 +285,12 @@ export class LearnerTerm implements Term {
   }
 
   get syncDescription(): string | undefined {
-    return this.#syncing?.progress.description;
+    const phase = this.#phase;
+    if (phase.name !== "copying") return this.#syncing?.progress.description;
+    const probation = phase.repairSync?.probation(this.#peer.environment.clock.monotonicMs()) ?? null;
+    if (probation === null) return undefined;
+    const seconds = Math.ceil(probation.remainingMs / 1000);
+    return `it has the leader's data, and is waiting for ${serversText(probation.voters)} to confirm the leader, because it may have forgotten an epoch that it accepted. It serves in ${seconds} s at the latest (initLimit plus syncLimit ticks after its sync)`;
   }
 
   get server(): ZooKeeperServer | null {
@@ -430,7 +444,7 @@ export class LearnerTerm implements Term {
     membershipApplier.apply();
     if (repair !== null) return this.#awaitRepair(repair);
     if ((membership.version !== version && !keepsLeader) || membership.role !== role) {
-      this.#phase = { name: "copying", repairSync: null };
+      this.#phase = { name: "copying", repairSync: null, remindAtMs: Number.POSITIVE_INFINITY };
       return endTerm({ reason: "the membership has changed", reload: false });
     }
     const { id, stream } = this.#connected;
@@ -449,24 +463,33 @@ export class LearnerTerm implements Term {
   }
 
   #awaitRepair(repair: Repair): void {
-    const { settings, environment } = this.#peer;
+    const { settings, environment, membership, election } = this.#peer;
+    const nowMs = environment.clock.monotonicMs();
     const repairSync = new RepairSync({
-      nowMs: environment.clock.monotonicMs(),
+      nowMs,
       probationMs: settings.timeouts.initTimeoutMs + settings.timeouts.syncTimeoutMs,
-      isLeaderCurrent: () => repair.isLeaderCurrent(this.leaderId, this.epoch),
+      membership,
+      leader: this.leaderId,
+      mayHaveForgottenEpoch: () => repair.mayHaveForgottenEpoch(this.epoch),
+      votersNotReporting: () => election.votersNotReporting(this.leaderId),
     });
-    this.#phase = { name: "copying", repairSync };
+    this.#phase = { name: "copying", repairSync, remindAtMs: nowMs + FIRST_REMINDER_MS };
   }
 
   #respondToPing(zxid: Zxid): void {
-    const { memberLog, environment, election, endTerm } = this.#peer;
+    const { memberLog, environment, election, logger, endTerm } = this.#peer;
     const phase = this.#phase;
     const touchBytes = encodeSessionTouches(this.#serving?.onPing(zxid) ?? []);
     this.#connected.stream.send(quorumPacket(QuorumPacketType.PING, zxid, touchBytes));
     if (phase.name !== "copying" || phase.repairSync === null) return;
-    if (phase.repairSync.onPing(zxid, memberLog.committed.last, environment.clock.monotonicMs()))
-      endTerm({ reason: "the data has been copied", reload: false, repairedInEpoch: this.epoch });
-    else election.queryVoters();
+    const nowMs = environment.clock.monotonicMs();
+    if (phase.repairSync.onPing(zxid, memberLog.committed.last, nowMs))
+      return endTerm({ reason: "the data has been copied", reload: false, repairedInEpoch: this.epoch });
+    election.queryVoters();
+    const wait = nowMs >= phase.remindAtMs ? this.syncDescription : undefined;
+    if (wait === undefined) return;
+    phase.remindAtMs = nowMs + REMINDER_INTERVAL_MS;
+    logger.warn(`this server does not vote or serve yet: ${wait}. See docs/operations/repair.md`);
   }
 
   /**

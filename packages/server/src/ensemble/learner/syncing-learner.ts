@@ -10,7 +10,7 @@ import type { TermOptions } from "../term/term.ts";
 import type { TermWork } from "../term/term-work.ts";
 import { withCheckedPaths } from "./leader-content.ts";
 
-export type Repair = Pick<MemberRepair, "isWaiting" | "minLeaderEpoch" | "isLeaderCurrent" | "verifyCluster">;
+export type Repair = Pick<MemberRepair, "isWaiting" | "minLeaderEpoch" | "mayHaveForgottenEpoch" | "verifyCluster">;
 
 export interface SyncingLearnerOptions
   extends Omit<IncomingSyncOptions, "onReceived">,

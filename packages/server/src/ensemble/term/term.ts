@@ -113,7 +113,7 @@ export interface Term {
    * knows, and this server has applied everything that the leader had proposed by then.
    */
   reportSessions(sessions: readonly Session[], done: () => void): void;
-  /** Describes this learner's sync while a long one is in progress. */
+  /** Describes this learner's sync while a long one is in progress, or its wait after a sync under an alias. */
   readonly syncDescription?: string | undefined;
   /** How long this server has been behind its leader. */
   readonly lagMs: number;
