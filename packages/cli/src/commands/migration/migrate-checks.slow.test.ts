@@ -26,6 +26,7 @@ const RESPONSES: Readonly<Record<string, string>> = {
   8: serving("3.8.4-abc"),
   "?": serving("unknown"),
   "-": "This ZooKeeper instance is not currently serving requests\n",
+  W: "This ZooKeeper instance is not currently serving requests\nReason: it is waiting for server 5 to confirm the leader\n",
   S: `${serving("3.9.5-vivarium-0.1.0")}Disk stalled: an fsync has been pending for 9 s\n`,
 };
 
@@ -151,6 +152,26 @@ test("migrate stops a server only if each check has passed, or is ignored by nam
   }
 });
 
+test("migrate warns of a long wait for an empty member, and of rolling updates that continue on ruok", async (t) => {
+  const { file, arrange } = await start(t);
+  for (const [members, options, seconds, warnsOfRuok] of [
+    ["AAA", "", undefined, true],
+    ["AAA", "--set initLimit=55", undefined, true],
+    ["AAA", "--set initLimit=300 --set syncLimit=10", "620", true],
+    ["AAA", "--set initLimit=30000", "60010", true],
+    ["AAA", "--set initLimit=300 --set tickTime=100", undefined, true],
+    ["VVV", "--set initLimit=300 --back", undefined, false],
+    ["A", "--set initLimit=300", undefined, false],
+  ] as const) {
+    await arrange({ members });
+    const terminal = new FakeTerminal();
+    const args = [file, "--check", "--timeout", "60000", ...(options.match(/\S+/g) ?? [])];
+    assert.equal(await cliCommand("migrate")({ args, terminal }), 0, terminal.errors);
+    assert.equal(/^Note: With initLimit=.* wait (\d+) s/m.exec(terminal.printed)?.[1], seconds, options);
+    assert.equal(/^Note: A rolling update .*ruok/m.test(terminal.printed), warnsOfRuok, options);
+  }
+});
+
 test("migrate --back refuses data that exceeds the jute.maxbuffer of Apache ZooKeeper", async (t) => {
   const { file, zk, arrange } = await start(t);
   await zk.create("/large", Buffer.alloc(10_000));
@@ -188,6 +209,16 @@ test("doctor reports an Apache member older than 3.9 beside Vivarium, and never 
     assert.equal(idsIn(findings.filter(({ kind }) => kind === "old-apache").map(({ where }) => where)), old, members);
     assert.equal(idsIn(unchecked.filter((reason) => reason.includes("version"))), unknown, members);
   }
+});
+
+test("doctor advises to start the voter that a member waits for after its sync", async (t) => {
+  const { hosts, arrange } = await start(t);
+  await arrange({ members: "VVVW-" });
+  const terminal = new FakeTerminal();
+  await cliCommand("doctor")({ args: [hosts[0] ?? "", "--json"], terminal });
+  const { findings } = JSON.parse(terminal.printed) as Diagnosis;
+  const finding = findings.find(({ where }) => where.startsWith("server 4"));
+  assert.match(`${finding?.evidence} ${finding?.remedy}`, /waiting for server 5 .* Start the voters that it waits for/);
 });
 
 test("member --yes accepts the loss of fault tolerance, but not the loss of the quorum", async (t) => {

@@ -154,6 +154,7 @@ async function migrate(
     const certificates = await checkCertificates(config, plan.timeoutMs);
     blockers.push(...blockersOf("certificates", certificates.problems));
     notes.push(...certificates.notes, ...adminServerNote(config));
+    if (before.others.length > 0) notes.push(...initLimitNote(config), ROLLING_UPDATE_NOTE);
   }
   const isAlone = before.others.length === 0;
   if (isAlone) notes.push("This is the only server, so it is unavailable during the switch.");
@@ -261,6 +262,20 @@ function adminServerNote({ adminEnabled, given }: ServerConfig): string[] {
     "Apache ZooKeeper 3.9 opens its admin server on port 8080 by default, and Vivarium does not. If health checks or monitoring use it, set admin.enableServer=true.",
   ];
 }
+
+/** Four times the wait with the usual initLimit=10, syncLimit=5 and tickTime=2000. */
+const LONG_WAIT_SECONDS = 120;
+
+function initLimitNote({ initLimit = 0, syncLimit = 0, tickTimeMs }: ServerConfig): string[] {
+  const seconds = Math.ceil(((initLimit + syncLimit) * tickTimeMs) / 1000);
+  if (seconds <= LONG_WAIT_SECONDS) return [];
+  return [
+    `With initLimit=${initLimit} and syncLimit=${syncLimit}, a Vivarium member that starts without data while another voter is down can wait ${seconds} s before it serves. Vivarium needs no large initLimit for a long sync, so lower it once no member runs Apache ZooKeeper. See docs/operations/migrate.md#restarts-and-empty-members.`,
+  ];
+}
+
+const ROLLING_UPDATE_NOTE =
+  "A rolling update must wait until each member serves: /readyz passes, or srvr shows a Mode line. Do not use ruok, which answers before the member has synced. Without persistent volumes, an update that continues on ruok can lose all data.";
 
 /**
  * Returns a problem if the owner of the data cannot run Vivarium, for example because it is installed in root's home
