@@ -213,11 +213,11 @@ test("doctor reports an Apache member older than 3.9 beside Vivarium, and never 
 
 test("doctor advises to start the voter that a member waits for after its sync", async (t) => {
   const { hosts, arrange } = await start(t);
-  await arrange({ members: "VVVW-" });
+  await arrange({ members: "VVW" });
   const terminal = new FakeTerminal();
   await cliCommand("doctor")({ args: [hosts[0] ?? "", "--json"], terminal });
   const { findings } = JSON.parse(terminal.printed) as Diagnosis;
-  const finding = findings.find(({ where }) => where.startsWith("server 4"));
+  const finding = findings.find(({ where }) => where.startsWith("server 3"));
   assert.match(`${finding?.evidence} ${finding?.remedy}`, /waiting for server 5 .* Start the voters that it waits for/);
 });
 
