@@ -344,7 +344,7 @@ export class TermCycle {
     { isHandover, wantsSnapshot }: Electing,
   ): Term {
     const { vote, repair } = options;
-    const { cxids } = this.#options;
+    const { cxids, logger } = this.#options;
     const { membership, identity } = this.#member;
     return new LearnerTerm({
       ...options,
@@ -352,6 +352,7 @@ export class TermCycle {
       wantsSnapshot,
       electedCluster: isHandover ? (identity.fencingId ?? undefined) : this.election.clusterIdOf(vote.leader),
       cxids,
+      logger,
       election: this.election,
     });
   }
