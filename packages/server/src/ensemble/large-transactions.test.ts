@@ -361,20 +361,27 @@ async function blockWithHeldWrites(
 }
 
 // No announcement excuses a silence of syncLimit, because the members go on serving their clients.
-for (const { description, settings, toleratedMs, fatalMs } of [
+for (const { description, settings, blocksOnlyLeader = false, toleratedMs, fatalMs } of [
   {
     description: "fastFailover and TLS",
     settings: { fastFailover: true, ...MAY_USE_TLS },
     toleratedMs: 4000,
     fatalMs: 6000,
   },
-  { description: "fastFailover", settings: { fastFailover: true }, toleratedMs: 1000, fatalMs: 3000 },
+  {
+    description: "fastFailover",
+    settings: { fastFailover: true },
+    // Followers that cannot reach each other cannot agree that the leader is silent.
+    blocksOnlyLeader: true,
+    toleratedMs: 1000,
+    fatalMs: 3000,
+  },
   { description: "TLS", settings: MAY_USE_TLS, toleratedMs: 3000, fatalMs: 6000 },
 ]) {
   for (const heldMs of [toleratedMs, fatalMs]) {
     const causesElection = heldMs === fatalMs;
     test(`with ${description}, heartbeats that are held back for ${heldMs} ms cause ${causesElection ? "an" : "no"} election`, async () => {
-      const ensemble = await blockWithHeldWrites(heldMs, settings);
+      const ensemble = await blockWithHeldWrites(heldMs, settings, { blocksOnlyLeader });
       await ensemble.run(heldMs + 1000);
       const warnings = ensemble.members.flatMap((blocked) => blocked.logged("warn"));
       assert.equal(warnings.includes("looking for a leader again"), causesElection);

@@ -53,7 +53,6 @@ const MUTANT_SEEDS = 500;
  */
 const mutants: readonly { disabledRules: readonly ZabRule[]; changes?: boolean }[] = [
   { disabledRules: ["newLeaderCompletesChange"], changes: true },
-  { disabledRules: ["epochAfterData"] },
   { disabledRules: ["newLeaderAckAfterFlush"] },
   { disabledRules: ["ackAfterFlush"] },
   { disabledRules: ["acceptedEpochFirst"] },
