@@ -1,6 +1,7 @@
 import type { SwarmOptions } from "../faults/swarm.ts";
 
 export const CLIENT_PORT = 2181;
+export const ELECTION_PORT = 3888;
 export const OBSERVER_MASTER_PORT = 2191;
 
 /** The paths on the volume of dataDir, on that of dataLogDir, and on either. */
@@ -14,6 +15,10 @@ export const operatorAddress = "10.0.3.1";
 
 export function serverAddress(id: number): string {
   return `10.0.0.${id}`;
+}
+
+export function serverName(id: number): string {
+  return `zk-${id}.example`;
 }
 
 export function clientAddress(number: number): string {

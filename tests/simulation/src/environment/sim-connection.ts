@@ -61,6 +61,8 @@ export class SimConnection implements Connection {
   #peer: SimConnection | null = null;
   /** True once the process is gone. Incoming data is answered with a reset if the machine has power. */
   #orphaned = false;
+  /** True once a firewall drops every segment of this connection. */
+  #isForgotten = false;
   #lastArrivalMs = 0;
   /** When the last queued byte leaves this end, on a route with limited bandwidth. */
   #lastDepartureMs = 0;
@@ -186,7 +188,7 @@ export class SimConnection implements Connection {
   }
 
   #arrive(segment: Segment): void {
-    if (this.isClosed && !this.#orphaned) return;
+    if (this.#isForgotten || (this.isClosed && !this.#orphaned)) return;
     if (this.#heldBack.length > 0 || this.#link.isPartitioned(this.remoteAddress, this.localAddress)) {
       this.#heldBack.push(segment);
       return;
@@ -295,6 +297,18 @@ export class SimConnection implements Connection {
       end.#dropInFlight();
       loop.after(this.#latencyMs(), null, () => end.#close(failure("ECONNRESET", "the connection was reset")));
     }
+  }
+
+  /**
+   * Drops all further segments in both directions, if there has been none for `idleMs`. Neither end is notified.
+   * @returns whether this call has done so
+   */
+  forgetIfIdle(idleMs: number): boolean {
+    const peer = this.#peer;
+    if (peer === null || this.#isForgotten) return false;
+    if (this.#link.loop.nowMs - Math.max(this.#lastArrivalMs, peer.#lastArrivalMs) < idleMs) return false;
+    this.#isForgotten = peer.#isForgotten = true;
+    return true;
   }
 
   #dropInFlight(): void {

@@ -18,7 +18,8 @@ const LAST_PORT = 65535;
 const LOCAL_ROUTE: Route = { delayMs: 0 };
 
 /**
- * The network between machines: ordered byte streams like TCP, with latency, stalls, one-way partitions and resets.
+ * The network between machines: ordered byte streams like TCP, with latency, stalls, one-way partitions, resets and
+ * forgotten connections.
  *
  * A partition silently holds back the data in its direction. As with TCP retransmission, the data arrives once the
  * partition heals, unless one end has closed the connection by then.
@@ -45,6 +46,8 @@ export class SimNetwork implements Link {
    * everything.
    */
   deliveryFilter: ((to: SimConnection, bytes: Uint8Array) => number) | null = null;
+  /** The address of each host name. Any other host is an address itself. */
+  readonly names = new Map<string, string>();
   /** Whether a machine resolves a host to an outdated address. Its connection attempt then gets no response. */
   isAddressStale: (from: string, host: string) => boolean = () => false;
 
@@ -101,6 +104,20 @@ export class SimNetwork implements Link {
       const { localAddress: local, remoteAddress: remote } = connection;
       if (local === a.address && remote === b.address) connection.destroy(new Error("read ECONNRESET"));
     }
+  }
+
+  /**
+   * Silently drops all further data of the connections that have been idle for `idleMs`, as a stateful firewall or NAT
+   * does. New connections work. TCP keep-alive is not simulated, so it neither prevents nor detects this.
+   * @param port affects only the connections to this port. Default: all
+   * @returns the number of connections
+   */
+  forgetIdleConnections(idleMs: number, port?: number): number {
+    let count = 0;
+    for (const connection of this.#connections) {
+      if ((port === undefined || connection.remotePort === port) && connection.forgetIfIdle(idleMs)) count++;
+    }
+    return count;
   }
 
   /** Closes the listeners and connections of a process that has exited. */
@@ -160,7 +177,8 @@ export class SimNetwork implements Link {
   }
 
   #connect(machine: MachineHandle, options: ConnectOptions): Connection {
-    const { host, port, timeoutMs } = options;
+    const { port, timeoutMs } = options;
+    const host = this.names.get(options.host) ?? options.host;
     const local = { address: machine.address, port: this.#port() };
     const clientEnd = new SimConnection(this, machine.process, local, options.zeroCopyReads);
     this.#connections.add(clientEnd);

@@ -37,6 +37,7 @@ export type StreamName =
   | "losses"
   | "holds"
   | "acks"
+  | "firewall"
   | "apache";
 
 /** The environment of a simulation: time, network, randomness and the trace. */

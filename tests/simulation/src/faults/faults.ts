@@ -60,6 +60,8 @@ const INCIDENTS = [
   "leaderChange",
   /** The leader gets no ACK for a proposal that only one follower has. That follower then rejoins, or both fail. */
   "lostAcks",
+  /** A firewall forgets the idle election connections, and silently drops their data from then on. */
+  "forgottenConnections",
   /** A minority of the servers is partitioned from the others, together with some of the clients. */
   "zonePartition",
   /** A disk temporarily completes no operation. */

@@ -1,6 +1,7 @@
 import type { DiskOperation } from "@vivarium/core/runtime";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
+import { ELECTION_PORT } from "../ensemble/zoo-cfg.ts";
 import type { Machine } from "../environment/machine.ts";
 import type { Rng } from "../environment/rng.ts";
 import type { Simulation } from "../environment/simulation.ts";
@@ -213,6 +214,8 @@ export class Nemesis {
         return this.#partitionZone();
       case "reset":
         return this.#reset();
+      case "forgottenConnections":
+        return this.#forgetConnections();
       case "slowNetwork":
         return this.#slowNetwork();
       case "wallJump":
@@ -602,6 +605,12 @@ export class Nemesis {
     const [a, b] = this.#pair();
     const count = this.#sim.network.reset(a, b);
     if (count > 0) this.#traceFault(a.name, `${count} connections with ${b.name} are reset`);
+    return count > 0;
+  }
+
+  #forgetConnections(): boolean {
+    const count = this.#sim.network.forgetIdleConnections(this.#swarm.tickTimeMs, ELECTION_PORT);
+    if (count > 0) this.#traceFault("-", `a firewall forgets ${count} idle election connections`);
     return count > 0;
   }
 

@@ -107,6 +107,7 @@ const LOCAL_SESSIONS_SHARE = 1 / 4;
 const READERS_SHARE = 1 / 4;
 const LEADER_CHANGES_SHARE = 1 / 3;
 const LOST_ACKS_SHARE = 1 / 5;
+const FIREWALL_SHARE = 1 / 5;
 /** The share of long runs when the size is "mixed". */
 const LONG_SHARE = 1 / 64;
 /** The share of runs in which each of the `PROGRAM_FAULTS` is enabled. */
@@ -175,7 +176,14 @@ export function drawSwarm(
   const drawn = withLeaderChanges(sim.rng("holds"), plain);
   if (workload !== "calls") return forRecipes(sim, drawn);
   const complete = withLostWrites(sim.rng("losses"), withIncidents(sim.rng("incidents"), drawn));
-  return { ...withLostAcks(sim.rng("acks"), complete), apacheMember: drawApacheRole(sim.rng("apache"), drawn) };
+  const apacheMember = drawApacheRole(sim.rng("apache"), drawn);
+  return { ...withFirewall(sim.rng("firewall"), withLostAcks(sim.rng("acks"), complete)), apacheMember };
+}
+
+function withFirewall(rng: Rng, swarm: SwarmOptions): SwarmOptions {
+  const { servers, faults, chaosMs } = swarm;
+  if (servers === 1 || !rng.chance(FIREWALL_SHARE)) return swarm;
+  return { ...swarm, faults: { ...faults, forgottenConnections: chaosMs / rng.between(2, 6) } };
 }
 
 /** Adds lost ACKs to some ensemble runs. They need a healthy ensemble, so the other faults become rarer. */

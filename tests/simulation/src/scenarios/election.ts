@@ -1,10 +1,8 @@
 /** Scenarios for leader election and its connections. */
 import { encodeElectionGreeting } from "@vivarium/core/protocol";
-import { serverAddress } from "../ensemble/zoo-cfg.ts";
+import { ELECTION_PORT, serverAddress } from "../ensemble/zoo-cfg.ts";
 import type { Scenario } from "./scenario.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
-
-const ELECTION_PORT = 3888;
 
 export const scenarios: readonly Scenario[] = [
   {

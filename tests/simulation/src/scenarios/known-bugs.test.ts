@@ -22,7 +22,7 @@ const rows: Row[] = page
   });
 
 /** The number of bugs on the page: those collected from other projects, plus five found in Vivarium. */
-const EXPECTED = 168;
+const EXPECTED = 169;
 
 test("docs/internals/known-bugs.md lists every bug exactly once", () => {
   const bugs = rows.flatMap(({ bugs }) => bugs);

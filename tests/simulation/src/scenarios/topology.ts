@@ -3,7 +3,7 @@
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { LeaderChecker } from "../checkers/leaders.ts";
 import { ServerNode } from "../ensemble/server-node.ts";
-import { CLIENT_PORT, serverAddress } from "../ensemble/zoo-cfg.ts";
+import { CLIENT_PORT, serverAddress, serverName } from "../ensemble/zoo-cfg.ts";
 import type { Simulation } from "../environment/simulation.ts";
 
 export interface SimulatedClusterOptions {
@@ -13,7 +13,7 @@ export interface SimulatedClusterOptions {
   readonly observers?: number;
   /** More lines for the zoo.cfg of a server. */
   readonly config?: (id: number) => readonly string[];
-  /** The host name of server `id` in the zoo.cfg of server `inConfigOf`. */
+  /** The host name of server `id` in the zoo.cfg of server `inConfigOf`: an address or its `serverName`. */
   readonly hostOf?: (id: number, inConfigOf: number) => string;
 }
 
@@ -30,6 +30,7 @@ export function createServers(
   const leaders = new LeaderChecker(committedHistory.report);
   const ids = Array.from({ length: servers + observers }, (_, index) => index + 1);
   const isObserver = (id: number): boolean => id > servers;
+  for (const id of ids) sim.network.names.set(serverName(id), serverAddress(id));
   return ids.map(
     (id) =>
       new ServerNode({
