@@ -83,6 +83,10 @@ export abstract class ConnectionWrapper implements Connection {
     this.#connection.resume();
   }
 
+  setKeepAlive(idleMs: number): void {
+    this.#connection.setKeepAlive?.(idleMs);
+  }
+
   startTls(start: StartTls): void {
     startTls(this.#connection, start);
   }

@@ -84,6 +84,11 @@ export interface Connection {
   pause(): void;
   resume(): void;
   /**
+   * Enables TCP keep-alive, whose first probe is sent after `idleMs` without traffic. Only Node.js connections support
+   * this.
+   */
+  setKeepAlive?(idleMs: number): void;
+  /**
    * Upgrades the connection to TLS. `onConnect` is called on success, and `onClose` with an error on failure. Only
    * Node.js connections support this.
    */

@@ -403,6 +403,10 @@ class NodeConnection implements Connection {
     this.#socket?.resume();
   }
 
+  setKeepAlive(idleMs: number): void {
+    this.#socket?.setKeepAlive(true, idleMs);
+  }
+
   end(): void {
     // Calling `end` on a closed socket would create an unused error with a costly stack trace.
     if (this.#socket?.writable) this.#socket.end();

@@ -49,17 +49,11 @@ export const ensembleSettings = {
     default: "false",
     doc: "Allows several addresses per server, as in server.1=a.zk1:2888:3888|b.zk1:2888:3888. Must be the same on all servers.",
   }),
-  reachabilityCheckEnabled: withDefault("multiAddress.reachabilityCheckEnabled", {
-    form: "both",
-    kind: strictFlag,
-    default: "true",
-    doc: "During an election, tries all addresses of a server that does not respond at the current one, and resolves its host name again.",
-  }),
   reachabilityCheckTimeoutMs: withDefault("multiAddress.reachabilityCheckTimeoutMs", {
     form: "both",
     kind: integer({ min: 1, unit: "ms" }),
     default: "1000",
-    doc: "Time that a server may be unresponsive at one address before its other addresses are tried.",
+    doc: "Time that an election connection must have been silent before a server that does not respond is dialled again, at all of its addresses. It also applies to a server with one address.",
   }),
   oraclePath: optional("oraclePath", {
     form: "zoo.cfg",
@@ -235,11 +229,5 @@ export const ensembleSettings = {
     kind: integer({ min: 0 }),
     default: "3",
     doc: "Number of attempts, one per second, to bind the election port. 0 means unlimited. Attempts continue without limit while the server's host name does not resolve.",
-  }),
-  peerTcpKeepAlive: withDefault("tcpKeepAlive", {
-    form: "property",
-    kind: flag,
-    default: "false",
-    doc: "Enables TCP keep-alive on election connections.",
   }),
 };

@@ -1,7 +1,7 @@
 // Settings that tune Apache's threads, caches and scripts, and do not apply to Vivarium. They are accepted so that an
 // existing zoo.cfg keeps working.
 
-import { choice, flag, integer, text } from "./kinds.ts";
+import { choice, flag, integer, strictFlag, text } from "./kinds.ts";
 import type { Setting } from "./setting.ts";
 import { ignored } from "./setting.ts";
 
@@ -69,6 +69,14 @@ const properties: Setting[] = ignored("property", [
     "Throttled requests stay in their sockets, so there is no queue to drain at shutdown.",
   ],
   ["leader.ackLoggingFrequency", integer({ min: 1 }), "1000", "Acknowledgements are not sampled."],
+  ["tcpKeepAlive", flag, "false", "Election connections always use TCP keep-alive, after 10 idle seconds."],
+  [
+    "multiAddress.reachabilityCheckEnabled",
+    strictFlag,
+    "true",
+    "Addresses are not probed with ICMP. A server that does not respond is always dialled again.",
+    { form: "both" },
+  ],
   ["leader.closeSocketAsync", flag, "false", "Node.js closes connections in the background."],
   ["learner.closeSocketAsync", flag, "false", "Node.js closes connections in the background."],
   ["learner.asyncSending", flag, "false", "Node.js sends in the background."],

@@ -22,11 +22,6 @@ export interface EnsembleSettings {
   readonly syncLimit: number;
   /** The port on which followers serve observers. If undefined, the leader serves them on its quorum port. */
   readonly observerMasterPort: number | undefined;
-  /**
-   * If a multi-address server is silent for this long during an election, all its addresses are dialed again. Infinity
-   * disables this.
-   */
-  readonly redialAfterMs: number;
   readonly maxNotificationIntervalMs: number;
   /** The largest packet accepted from another server. */
   readonly maxPacketBytes: number;
@@ -61,7 +56,6 @@ export function ensembleSettings(config: ServerConfig): EnsembleSettings {
     initLimit,
     syncLimit,
     observerMasterPort: (config.observerMasterPort ?? 0) > 0 ? config.observerMasterPort : undefined,
-    redialAfterMs: config.reachabilityCheckEnabled ? config.reachabilityCheckTimeoutMs : Number.POSITIVE_INFINITY,
     maxNotificationIntervalMs: maxNotificationIntervalMs(config),
     maxPacketBytes: Math.max(MAX_PACKET_BYTES, 2 * config.maxBufferBytes + PACKET_HEADER_BYTES),
     heartbeatMs: config.fastFailover ? heartbeatMsFor(syncLimit * tickTimeMs) : null,

@@ -3,6 +3,12 @@ import { MAX_NOTIFICATION_BYTES } from "@vivarium/core/protocol";
 import type { Connection } from "@vivarium/core/runtime";
 import { remoteEnd } from "./dial.ts";
 
+/**
+ * An election connection is idle while a leader serves. TCP keep-alive after this time stops a firewall or NAT from
+ * forgetting it, and closes it if that has happened. The operating system's default of two hours would be too late.
+ */
+const KEEP_ALIVE_IDLE_MS = 10_000;
+
 export interface ElectionChannelOptions {
   connection: Connection;
   /** The largest message accepted, in bytes. Default: the protocol's limit. */
@@ -38,6 +44,7 @@ export class ElectionChannel {
     this.#frames = new FrameBuffer(this.#maxMessageBytes);
     this.remoteAddress = connection.remoteAddress;
     this.remoteEnd = remoteEnd(connection);
+    connection.setKeepAlive?.(KEEP_ALIVE_IDLE_MS);
     connection.onData = (chunk) => this.received(chunk);
     connection.onDrain = () => {
       this.#isBlocked = false;

@@ -2,7 +2,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeElectionGreeting, type Member } from "@vivarium/core/protocol";
-import { DEFAULT_HANDSHAKE_LIMITS, HandshakeStage, handshakeExceptions, type Network } from "@vivarium/core/runtime";
+import {
+  type Connection,
+  DEFAULT_HANDSHAKE_LIMITS,
+  type Handshake,
+  HandshakeStage,
+  handshakeExceptions,
+  type Network,
+} from "@vivarium/core/runtime";
 import { ElectionTransport, type ElectionTransportOptions } from "./election-transport.ts";
 import { capturedElections, concatBytes, sentBy, splitIntoChunks } from "./testing/capture.ts";
 import { ELECTION_PORT, hostOf, member, type RawEndpoint, TransportFixture } from "./testing/transport-fixture.ts";
@@ -164,6 +171,20 @@ test("the server with the smaller ID sends its greeting, disconnects, and waits 
   assert.equal(endpoints.length, 3, "the greeting is repeated if the peer does not dial back");
 });
 
+test("the wait to be dialled back grows after two slow greetings, but not after one", async () => {
+  const fixture = new ElectionFixture();
+  await fixture.listenRaw(3, ELECTION_PORT);
+  const { transport } = await fixture.start(1);
+  const isWaiting: boolean[] = [];
+  for (const latencyMs of [1, 300, 300]) {
+    Object.assign(fixture.network, { latencyMs: () => latencyMs });
+    transport.send(3, payload("vote"));
+    await fixture.settle(1000);
+    isWaiting.push(transport.mayBeReachable(3));
+  }
+  assert.deepEqual(isWaiting, [false, false, true]);
+});
+
 const dialBacks: [what: string, said: Uint8Array, at: number][] = [
   ["the address of its greeting, which has changed", greeting(1, hostOf(7)), 7],
   ["its configured address if the greeting has 0.0.0.0 (ZOOKEEPER-2164)", greeting(1, "0.0.0.0"), 1],
@@ -214,6 +235,109 @@ test("a new greeting from a connected server replaces its stale connection", asy
     [true, false],
   );
   assert.equal(endpoints[1]?.hex, Buffer.concat([greeting(3), framed("vote")]).toString("hex"));
+});
+
+/** Two connected servers that have been idle for a minute. Server `id` polls the other, which responds to each message. */
+async function pollingPair(id: number, { latencyMs = 1, handshakeMs = 0 } = {}) {
+  const fixture = new ElectionFixture([1, 3]);
+  const otherId = 4 - id;
+  const dialled: Connection[] = [];
+  const login: Handshake = {
+    accept: (_connection, onReady) => onReady(),
+    dial: (connection, _host, onReady) => {
+      dialled.push(connection);
+      onReady();
+    },
+  };
+  const handshake: Handshake = {
+    accept: (_connection, onReady) => onReady(),
+    dial: (connection, _host, onReady) => fixture.clock.setTimer(handshakeMs, () => connection.isClosed || onReady()),
+  };
+  const other = { responds: true };
+  const respond = (): void => void (other.responds && responder.transport.send(id, payload("response")));
+  const responder = await fixture.start(otherId, { handshake, login, onMessage: respond });
+  const { transport, received } = await fixture.start(id, { handshake, login });
+  transport.send(otherId, payload("poll"));
+  await fixture.settle(60_000);
+  for (const server of [transport, responder.transport]) server.endElection();
+  Object.assign(fixture.network, { latencyMs: () => latencyMs });
+  const [connection] = dialled.splice(0).slice(-1) as [Connection];
+  received.length = 0;
+  const pollFor = async (ms: number): Promise<void> => {
+    for (let passedMs = 0; passedMs < ms; passedMs += 250) {
+      transport.send(otherId, payload("poll"));
+      transport.redialIfSilent(otherId);
+      await fixture.settle(250);
+    }
+  };
+  return { fixture, transport, received, connection, dialled, other, pollFor };
+}
+
+for (const id of [1, 3]) {
+  for (const [latencyMs, handshakeMs] of [
+    [1, 0],
+    [1, 1500],
+    [300, 0],
+    [300, 1200],
+    [700, 0],
+    [700, 1400],
+  ] as const) {
+    for (const state of ["silent", "closed"]) {
+      test(`server ${id} replaces a ${state} connection and then keeps it, with ${latencyMs} ms latency and handshakes of ${handshakeMs} ms`, async () => {
+        const { received, connection, dialled, pollFor } = await pollingPair(id, { latencyMs, handshakeMs });
+        if (state === "closed") connection.destroy();
+        else Object.assign(connection, { write: () => true, onData: () => {} });
+        await pollFor(20_000);
+        assert.ok(dialled.length > 0 && dialled.length <= 4, `${dialled.length} connections`);
+        dialled.length = received.length = 0;
+        await pollFor(10_000);
+        assert.deepEqual([dialled.length, received.length], [0, 40]);
+      });
+    }
+  }
+
+  test(`server ${id} redials a peer that never responds with a backoff, which the end of an election resets`, async () => {
+    const { fixture, transport, dialled, other, pollFor } = await pollingPair(id);
+    const redials = (): number => dialled.filter(({ localAddress }) => localAddress === hostOf(id)).length;
+    other.responds = false;
+    await pollFor(60_000);
+    assert.equal(redials(), 8, "at once, and after 2, 4, 8, 10, 10, 10 and 10 seconds");
+    transport.endElection();
+    await pollFor(250);
+    assert.equal(redials(), 9);
+    assert.deepEqual(fixture.warnings, []);
+  });
+}
+
+for (const hasResponded of [true, false]) {
+  test(`a failed redial ${hasResponded ? "keeps a connection that has responded meanwhile" : "closes a connection that is still silent"}`, async () => {
+    const fixture = new ElectionFixture();
+    const { transport } = await fixture.start(1);
+    const raw = fixture.dial(hostOf(3), 1, ELECTION_PORT);
+    raw.connection.write(greeting(3));
+    await fixture.settle(2000);
+    Object.assign(fixture.network, { latencyMs: () => 10 });
+    if (hasResponded) raw.connection.write(framed("late"));
+    await fixture.settle(5);
+    transport.redialIfSilent(3);
+    await fixture.settle(100);
+    assert.deepEqual(fixture.warnings, ["cannot reach a server for elections"]);
+    assert.equal(raw.isClosed, !hasResponded);
+  });
+}
+
+test("both ends of a connection enable a short TCP keep-alive", async () => {
+  const fixture = new ElectionFixture();
+  const calls: string[] = [];
+  const record = (connection: Connection, onReady: () => void): void => {
+    connection.setKeepAlive = (idleMs) => calls.push(`${connection.localAddress}: ${idleMs}`);
+    onReady();
+  };
+  const handshake: Handshake = { accept: record, dial: (connection, _host, onReady) => record(connection, onReady) };
+  await fixture.start(1, { handshake });
+  (await fixture.start(3, { handshake })).transport.send(1, payload("vote"));
+  await fixture.settle(10);
+  assert.deepEqual(calls.sort(), ["10.0.0.1: 10000", "10.0.0.3: 10000"]);
 });
 
 test("a server cancels its pending dial when the peer dials it", async () => {
@@ -419,7 +543,7 @@ test("a slow reader gets the latest message and skips intermediate ones", async 
   raw.connection.resume();
   await fixture.settle();
   assert.equal(raw.hex, Buffer.concat([framed(big), framed("d")]).toString("hex"));
-  transport.forgetVotes();
+  transport.endElection();
   const next = fixture.dial(hostOf(2), 1, ELECTION_PORT);
   next.connection.write(greeting(2));
   await fixture.settle();

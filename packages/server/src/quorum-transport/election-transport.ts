@@ -42,19 +42,16 @@ export interface ElectionTransportOptions {
   onDisconnected?: (serverId: number) => void;
   /** Whether to listen on all local addresses (`quorumListenOnAllIPs`). */
   onAllAddresses?: boolean;
-  /** Whether to enable TCP keep-alive (`tcpKeepAlive`). */
-  keepAlive?: boolean;
   /** `cnxTimeout`: the connect timeout, in milliseconds. Default 5000. */
   cnxTimeoutMs?: number;
   /** The interval between overlapping attempts to a host name. Default: one attempt. */
   attemptIntervalMs?: number;
   /** `quorumUseSourceAddress`: whether a server can be dialled at the IP address from which it connects. */
   usesSourceAddress?: boolean;
-  /**
-   * `connectAll` redials a server with several addresses or a host name after this many milliseconds without a message.
-   * Default: never.
-   */
+  /** The silence after which `redialIfSilent` replaces a connection, in milliseconds. Default 1000. */
   redialAfterMs?: number;
+  /** That time doubles with each replacement, up to this limit. Default 10,000. */
+  maxRedialAfterMs?: number;
   /** The timeout for a peer's greeting: `quorumCnxnTimeoutMs`, or syncLimit × tickTime. Default 5000. */
   greetingTimeoutMs?: number;
   /** `electionPortBindRetry`: the number of bind attempts, one second apart; 0 for unlimited. Default 3. */
@@ -68,6 +65,8 @@ export interface ElectionTransportOptions {
 
 const DEFAULT_CNX_TIMEOUT_MS = 5000;
 const DEFAULT_GREETING_TIMEOUT_MS = 5000;
+const DEFAULT_REDIAL_AFTER_MS = 1000;
+const DEFAULT_MAX_REDIAL_AFTER_MS = 10_000;
 const DEFAULT_BIND_ATTEMPTS = 3;
 const DEFAULT_MAX_CONNECTIONS = 1000;
 /**
@@ -80,8 +79,8 @@ const MAX_UNLISTED_MESSAGE_BYTES = 32 << 10;
 /** How long to wait for a server with a larger ID to dial back before sending it another greeting. */
 const DIAL_BACK_WAIT_MS = 200;
 /**
- * For a peer with a host name, that wait is at least this multiple of the time that the greeting took. Such peers are
- * dialled at a fixed interval, and on a slow network each greeting would close the connection that the last one asked for.
+ * That wait is at least this multiple of the time that a greeting takes. Polls dial at a fixed interval, and on a slow
+ * network each greeting would otherwise close the connection that the last one asked for.
  */
 const DIAL_BACK_WAIT_FACTOR = 3;
 
@@ -90,6 +89,9 @@ interface Peer {
   channel: ElectionChannel | null;
   /** When the peer last connected or sent a message. */
   lastReceivedMs: number;
+  /** The number of dials since `endElection` that reached the peer although it was connected, and the time of the last. */
+  redials: number;
+  lastRedialMs: number;
   dial: Dial | null;
   /** The source address of the greeting that `dial` answers, if that address is being dialled. */
   dialledSourceIp: string | undefined;
@@ -101,6 +103,8 @@ interface Peer {
   hasDialledKnownIp: boolean;
   /** The time until which this server waits for the peer to dial back. */
   dialsBackUntilMs: number;
+  /** How long the last greeting that asked for that took; infinity before the first. */
+  lastGreetingMs: number;
   /** The unsent message, if any. */
   unsentMessage: Uint8Array | null;
   /** The last message sent. */
@@ -116,11 +120,10 @@ interface Peer {
  *            ▲─────────────── onMessage ◄─────────────────────────────┘
  *
  * A slot holds one message, and a newer message replaces an unsent one. The last message is resent on a new connection,
- * because the previous connection may have lost it. The transport redials only on `send` or `connectAll`.
+ * because the previous connection may have lost it. The transport has no timer that redials.
  *
- * If a peer has several addresses, the one in use can fail silently. When such a peer is idle, `connectAll` dials all
- * of its addresses and keeps the first connection that succeeds. The same applies to a peer with a host name, which may
- * have moved to another IP address.
+ * A connection can fail silently: a firewall forgets it, one of the peer's addresses fails, or the peer moves to another
+ * IP address. Only the caller knows whether a response is overdue, and then calls `redialIfSilent`.
  *
  * DNS caches can be out of date for many seconds. So the transport remembers the IP address at which each peer last
  * answered, and dials it beside the peer's name.
@@ -229,15 +232,31 @@ export class ElectionTransport {
 
   /**
    * Stops resending the votes of a finished election on new connections. A restarted server would treat them as current
-   * and try to follow a server that no longer leads.
+   * and try to follow a server that no longer leads. Also resets the backoff of `redialIfSilent`.
    */
-  forgetVotes(): void {
-    for (const peer of this.#peers.values()) peer.lastSentMessage = null;
+  endElection(): void {
+    for (const peer of this.#peers.values()) {
+      peer.lastSentMessage = null;
+      peer.redials = 0;
+    }
   }
 
-  /** Dials every known peer that is disconnected, or whose connection may have failed silently. */
+  /** Dials every known peer that is disconnected. */
   connectAll(): void {
-    for (const peer of this.#peers.values()) if (peer.channel === null || this.#isSilent(peer)) this.#dial(peer);
+    for (const peer of this.#peers.values()) if (peer.channel === null) this.#dial(peer);
+  }
+
+  /**
+   * Dials all addresses of a member whose connection is silent. That connection is used until the new one replaces it.
+   * The peer may only be slow or paused, or have nothing to say, so each replacement doubles the silence that the next needs.
+   */
+  redialIfSilent(serverId: number): void {
+    const { clock, members, redialAfterMs = DEFAULT_REDIAL_AFTER_MS } = this.#options;
+    const { maxRedialAfterMs = DEFAULT_MAX_REDIAL_AFTER_MS } = this.#options;
+    const peer = this.#peers.get(serverId);
+    if (peer?.channel == null || !members.has(serverId)) return;
+    const limitMs = Math.max(redialAfterMs, Math.min(redialAfterMs * 2 ** peer.redials, maxRedialAfterMs));
+    if (clock.monotonicMs() - Math.max(peer.lastReceivedMs, peer.lastRedialMs) >= limitMs) this.#dial(peer);
   }
 
   /** Dials every disconnected peer that has a host name, because that name may resolve differently now. */
@@ -247,12 +266,6 @@ export class ElectionTransport {
 
   #hasHostName(serverId: number): boolean {
     return this.#addressesOf(serverId).some(({ host }) => isHostName(host));
-  }
-
-  #isSilent({ id, lastReceivedMs }: Peer): boolean {
-    const { clock, redialAfterMs = Number.POSITIVE_INFINITY } = this.#options;
-    const mayHaveAnotherAddress = this.#addressesOf(id).length > 1 || this.#hasHostName(id);
-    return mayHaveAnotherAddress && clock.monotonicMs() - lastReceivedMs >= redialAfterMs;
   }
 
   /** Records that the message just received really came from this server, so that its IP address is known. */
@@ -299,12 +312,15 @@ export class ElectionTransport {
         id,
         channel: null,
         lastReceivedMs: 0,
+        redials: 0,
+        lastRedialMs: 0,
         dial: null,
         dialledSourceIp: undefined,
         channelIp: undefined,
         known: null,
         hasDialledKnownIp: false,
         dialsBackUntilMs: 0,
+        lastGreetingMs: Number.POSITIVE_INFINITY,
         unsentMessage: null,
         lastSentMessage: null,
       };
@@ -346,14 +362,18 @@ export class ElectionTransport {
       rejectConnection: (connection, target) => this.#staleAnswerProblem(peer, connection, target),
       onConnect: (connection, target) => {
         peer.dial = null;
+        if (peer.channel !== null) {
+          peer.redials++;
+          peer.lastRedialMs = clock.monotonicMs();
+        }
         this.#onDialled(peer, connection, { host: target.host, tookMs: clock.monotonicMs() - startMs });
       },
       onFail: (problem) => {
         peer.dial = null;
         this.#options.log.warn("cannot reach a server for elections", { serverId: peer.id, problem });
         // With a single address, the failure may only be that of a DNS lookup, and the connection may still work.
-        if (usable.some(({ host }) => !isHostName(host)) || this.#addressesOf(peer.id).length !== 1)
-          this.#closeChannel(peer);
+        const mayBeDns = usable.every(({ host }) => isHostName(host)) && this.#addressesOf(peer.id).length === 1;
+        if (!mayBeDns && peer.lastReceivedMs < startMs) this.#closeChannel(peer);
         this.#forgetUnknown(peer);
         this.#options.onDisconnected?.(peer.id);
       },
@@ -410,7 +430,9 @@ export class ElectionTransport {
     const isConfigured = this.#addressesOf(peer.id)[0]?.host === host;
     const ip = isConfigured ? connection.remoteAddress : this.#sourceIp(connection);
     if (peer.id < id) return this.#adoptConnection(peer, connection, ip);
-    const expectedMs = isHostName(host) ? Math.min(DIAL_BACK_WAIT_FACTOR * tookMs, cnxTimeoutMs) : 0;
+    // A single slow greeting may only have waited for the end of a network partition.
+    const expectedMs = Math.min(DIAL_BACK_WAIT_FACTOR * Math.min(tookMs, peer.lastGreetingMs), cnxTimeoutMs);
+    peer.lastGreetingMs = tookMs;
     peer.dialsBackUntilMs = clock.monotonicMs() + Math.max(DIAL_BACK_WAIT_MS, expectedMs);
     this.#dialBackRequests.add(connection);
     const linger = clock.setTimer(cnxTimeoutMs, () => connection.destroy());
@@ -509,7 +531,7 @@ export class ElectionTransport {
     const sourceIp = this.#sourceIp(connection);
     if (isAnonymous || peer.id > id) return this.#adoptConnection(peer, connection, sourceIp);
     closeSilently(connection);
-    // The peer would not have dialled if it had a connection, so any existing one is stale.
+    // The peer dials only if it has no connection or takes it for dead, so any existing one is stale.
     this.#closeChannel(peer);
     const addresses = greeting.addresses.filter(({ host }) => !isWildcardAddress(host));
     const targets = withIp(addresses.length > 0 ? addresses : this.#addressesOf(peer.id), sourceIp);
@@ -569,10 +591,12 @@ export class ElectionTransport {
     // Cancel any pending dial, because its greeting would make the peer close the connection that was just adopted.
     peer.dial?.cancel();
     peer.dial = null;
-    peer.dialsBackUntilMs = 0;
+    const nowMs = this.#options.clock.monotonicMs();
+    // A greeting that is still in flight has the same effect. The peer then dials again, without being asked a second time.
+    peer.dialsBackUntilMs = Math.min(peer.dialsBackUntilMs, nowMs + DIAL_BACK_WAIT_FACTOR * peer.lastGreetingMs);
     peer.channel = channel;
     peer.channelIp = ip;
-    peer.lastReceivedMs = this.#options.clock.monotonicMs();
+    peer.lastReceivedMs = nowMs;
     peer.unsentMessage ??= peer.lastSentMessage;
     this.#flush(peer);
   }

@@ -24,7 +24,6 @@ export interface ListenForPeersOptions {
   addresses: readonly HostAndPort[];
   /** `quorumListenOnAllIPs`: bind the ports of `addresses` on all interfaces. */
   onAllAddresses?: boolean;
-  keepAlive?: boolean;
   /** Passed to `Network.listen`. */
   zeroCopyReads?: boolean;
   /** Runs before the protocol starts, for example TLS. Default: none. */
@@ -84,17 +83,10 @@ export async function listenForPeers(options: ListenForPeersOptions): Promise<Pe
 }
 
 async function listenAt(bindAddress: BindAddress, options: ListenForPeersOptions): Promise<Listener> {
-  const {
-    network,
-    keepAlive = false,
-    zeroCopyReads = false,
-    handshake = plainHandshake,
-    onConnection,
-    onError,
-  } = options;
+  const { network, zeroCopyReads = false, handshake = plainHandshake, onConnection, onError } = options;
   const accept = (connection: Connection) => handshake.accept(connection, () => onConnection(connection));
   const extra = onError === undefined ? {} : { onError };
-  const limits = { keepAlive, zeroCopyReads, spareDescriptors: SPARE_DESCRIPTORS };
+  const limits = { zeroCopyReads, spareDescriptors: SPARE_DESCRIPTORS };
   try {
     return await network.listen({ ...bindAddress, ...limits, ...extra }, accept);
   } catch (error) {

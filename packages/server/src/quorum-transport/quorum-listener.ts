@@ -15,7 +15,6 @@ export interface QuorumListenerOptions extends PacketStreamLimits {
   addresses: readonly MemberAddress[];
   /** Whether to listen on all local addresses (`quorumListenOnAllIPs`). */
   onAllAddresses?: boolean;
-  keepAlive?: boolean;
   /** Each stream's initial read timeout, in milliseconds: initLimit × tickTime. */
   initTimeoutMs: number;
   /**

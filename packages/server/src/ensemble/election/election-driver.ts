@@ -89,6 +89,8 @@ export class ElectionDriver {
   readonly #extensions = new Map<number, QuorumExtension | null>();
   /** The voters whose next notification from this server asks for a reply. */
   readonly #polled = new Set<number>();
+  /** The members that have been asked for a reply, and have sent nothing since. */
+  readonly #unanswered = new Set<number>();
   /** The server whose request for a reply is being answered. See `surveyMembers`. */
   #askingServer: number | null = null;
   #isQuerying = false;
@@ -112,8 +114,8 @@ export class ElectionDriver {
       id: membership.id,
       members: membership.members,
       onAllAddresses: config.quorumListenOnAllIps,
-      keepAlive: config.peerTcpKeepAlive,
-      redialAfterMs: settings.redialAfterMs,
+      redialAfterMs: config.reachabilityCheckTimeoutMs,
+      maxRedialAfterMs: settings.timeouts.syncTimeoutMs,
       bindAttempts: config.electionPortBindRetry,
       cnxTimeoutMs: config.cnxTimeoutMs,
       attemptIntervalMs: CONNECT_ATTEMPT_INTERVAL_MS,
@@ -238,7 +240,7 @@ export class ElectionDriver {
   /** Stops reporting the leader of the term that has ended. */
   withdraw(): void {
     this.#driver.input({ type: "withdraw" });
-    this.#transport.forgetVotes();
+    this.#transport.endElection();
   }
 
   /** The IP address at which a server last answered, if it can be dialled there. */
@@ -373,6 +375,7 @@ export class ElectionDriver {
     }
     if (problem === null) this.#transport.confirm(from);
     this.#reachability?.recordAnswer(from);
+    this.#unanswered.delete(from);
     if (this.#membership.members.has(from)) this.#extensions.set(from, notification.extension ?? null);
     else this.#extensions.delete(from);
     this.#scheduleUpgradePoll();
@@ -398,6 +401,10 @@ export class ElectionDriver {
       ...this.#options.termFields(to),
     };
     this.#transport.send(to, encodeNotification({ ...notification, extension }));
+    if (!extension.wantsReply) return;
+    // Idle connections are silent too, so only a repeated request is a reason to redial.
+    if (this.#unanswered.has(to)) this.#transport.redialIfSilent(to);
+    else if (this.#membership.members.has(to)) this.#unanswered.add(to);
   }
 
   #perform(output: ElectionOutput): void {
@@ -407,10 +414,11 @@ export class ElectionDriver {
       case "membershipChanged":
         return this.#options.membershipChanged();
       case "reconnect":
+        for (const id of this.#membership.allKnownVoters) this.#transport.redialIfSilent(id);
         return this.#transport.connectAll();
       case "elected":
         this.#foreignLeader = undefined;
-        this.#transport.forgetVotes();
+        this.#transport.endElection();
         return this.#options.elected(output.state, output.vote);
     }
   }

@@ -80,7 +80,6 @@ export class LearnerConnections {
       logger,
       addresses: port === undefined ? addresses : atPort(addresses, port),
       onAllAddresses: config.quorumListenOnAllIps,
-      keepAlive: config.peerTcpKeepAlive,
       initTimeoutMs: settings.timeouts.initTimeoutMs,
       maxPacketBytes: settings.maxPacketBytes,
       maxFirstPacketBytes: MAX_LEARNER_INFO_BYTES,
