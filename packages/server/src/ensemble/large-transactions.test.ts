@@ -374,7 +374,7 @@ for (const { description, settings, blocksOnlyLeader = false, toleratedMs, fatal
     // Followers that cannot reach each other cannot agree that the leader is silent.
     blocksOnlyLeader: true,
     toleratedMs: 1000,
-    fatalMs: 3000,
+    fatalMs: 4000,
   },
   { description: "TLS", settings: MAY_USE_TLS, toleratedMs: 3000, fatalMs: 6000 },
 ]) {

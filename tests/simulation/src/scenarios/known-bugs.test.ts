@@ -22,7 +22,7 @@ const rows: Row[] = page
   });
 
 /** The number of bugs on the page: those collected from other projects, plus those found in Vivarium. */
-const EXPECTED = 169;
+const EXPECTED = 170;
 
 test("docs/internals/known-bugs.md lists every bug exactly once", () => {
   const bugs = rows.flatMap(({ bugs }) => bugs);
