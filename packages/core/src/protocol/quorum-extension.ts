@@ -53,8 +53,8 @@ export const Capability = {
    */
   heldConnections: 1 << 10,
   /**
-   * As a follower, the server understands DURABLE, and commits what is durable both there and on the leader. It counts only
-   * together with `cumulativePackets`.
+   * The server has `earlyCommits` enabled. As a follower, it understands DURABLE, and commits what is durable both there
+   * and on the leader. It counts only together with `cumulativePackets`.
    */
   earlyCommits: 1 << 11,
 } as const;
@@ -109,11 +109,13 @@ export function ownCapabilities(settings: {
   extensionsEnabled: boolean;
   fastFailover: boolean;
   connectionHoldMs: number;
+  earlyCommits: boolean;
 }): number {
   const withoutExtensions = settings.extensionsEnabled ? 0 : Capability.protocolExtensions;
   const withoutFailover = settings.fastFailover ? 0 : Capability.fastFailover;
   const withoutHold = settings.connectionHoldMs > 0 ? 0 : Capability.heldConnections;
-  return OWN_CAPABILITIES & ~withoutExtensions & ~withoutFailover & ~withoutHold;
+  const withoutEarlyCommits = settings.earlyCommits ? 0 : Capability.earlyCommits;
+  return OWN_CAPABILITIES & ~withoutExtensions & ~withoutFailover & ~withoutHold & ~withoutEarlyCommits;
 }
 
 /** The ASCII bytes "VIVA", which mark the start of the extension. */

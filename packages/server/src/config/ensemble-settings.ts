@@ -221,6 +221,14 @@ export const ensembleSettings = {
     whenToChange:
       "Raise it if elections take longer, as between distant regions. Set it to 0 if clients must learn at once that their server has lost its quorum.",
   }),
+  earlyCommits: withDefault("earlyCommits", {
+    form: "both",
+    kind: strictFlag,
+    default: "true",
+    doc: "Whether a follower that forms a quorum with the leader commits a write as soon as both have it on disk, which saves one round trip. It applies if both have it. With false, a follower waits for the leader's COMMIT, as in Apache ZooKeeper.",
+    whenToChange:
+      "Set it to false on every server to rule out early commits as the cause of a problem, or if no follower may apply a write before the leader does.",
+  }),
   leaderTransferTimeoutMs: withDefault("leaderTransferTimeoutMs", {
     form: "both",
     kind: integer({ min: 0, unit: "ms" }),

@@ -140,6 +140,7 @@ const vivariumOnly = [
   "admin.reachabilityTimeoutMs",
   "fastFailover",
   "connectionHoldMs",
+  "earlyCommits",
   "leaderTransferTimeoutMs",
   "syncMinBytesPerSecond",
   "syncThrottleLimitMs",

@@ -17,12 +17,24 @@ async function start(options: EnsembleOptions = {}) {
 
 const replies = (client: RawClient): string[] => summarizePackets(client.take());
 
-const cases: readonly { name: string; options: EnsembleOptions; serverId?: number; roundTrips: number }[] = [
+interface Case {
+  readonly name: string;
+  readonly options: EnsembleOptions;
+  readonly serverId?: number;
+  /** The member that has `earlyCommits=false`. Server 3 leads. */
+  readonly offId?: number;
+  readonly roundTrips: number;
+}
+
+const cases: readonly Case[] = [
   { name: "a follower of three voters", options: {}, roundTrips: 1 },
   { name: "the follower of two voters", options: { servers: 2 }, roundTrips: 1 },
   { name: "a follower of four voters", options: { servers: 4 }, roundTrips: 2 },
   { name: "an observer", options: { observers: 1 }, serverId: 4, roundTrips: 2 },
   { name: "an observer master", options: { settings: { observerMasterPort: 2191 } }, roundTrips: 2 },
+  { name: "a follower with earlyCommits=false", options: {}, offId: 1, roundTrips: 2 },
+  { name: "a follower whose leader has earlyCommits=false", options: {}, offId: 3, roundTrips: 2 },
+  { name: "a follower whose fellow follower has earlyCommits=false", options: {}, offId: 2, roundTrips: 1 },
   ...[1, 2].map((serverId) => ({
     name: `a follower whose weight is ${serverId === 1 ? "enough" : "too low"} for a quorum with the leader`,
     options: { servers: 4, settings: { "group.1": "1:2:3:4", "weight.1": 3 } },
@@ -31,12 +43,17 @@ const cases: readonly { name: string; options: EnsembleOptions; serverId?: numbe
   })),
 ];
 
-for (const { name, options, serverId = 1, roundTrips } of cases) {
+for (const { name, options, serverId = 1, offId, roundTrips } of cases) {
   test(`a write through ${name} takes ${roundTrips === 1 ? "one round trip" : "two round trips"}`, async () => {
     let latencyMs = 0;
-    const { ensemble, leader } = await start({ ...options, latencyMs: () => latencyMs });
+    const settings = { ...TIMING, ...options.settings };
+    const ensemble = new Ensemble({ ...options, settings, latencyMs: () => latencyMs });
+    if (offId !== undefined) ensemble.member(offId).settings = { earlyCommits: false };
+    for (const member of ensemble.members) await member.start();
+    await ensemble.waitUntilServing();
     const member = ensemble.member(serverId);
-    assert.notEqual(member, leader);
+    assert.notEqual(member, ensemble.leader);
+    if (offId !== undefined) assert.equal(ensemble.leader.id, 3);
     const client = await ensemble.client(member, SESSION);
     client.take();
     latencyMs = DELAY_MS;

@@ -1,4 +1,11 @@
-import { Capability, hasCapability, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/core/protocol";
+import {
+  Capability,
+  hasCapability,
+  OWN_CAPABILITIES,
+  QuorumPacketType,
+  quorumPacket,
+  type Zxid,
+} from "@vivarium/core/protocol";
 import { type LearnerLink, LinkPhase } from "./learner-link.ts";
 import type { Link, LinkOptions } from "./link-io.ts";
 import type { Outbox } from "./outbox.ts";
@@ -39,7 +46,8 @@ export class EarlyCommits {
 
   /** Sends DURABLE to the followers that may commit early. The leader's log must be durable up to `zxid`. */
   announce(zxid: Zxid, followers: readonly LearnerLink[]): void {
-    const { membership } = this.#options;
+    const { membership, capabilities = OWN_CAPABILITIES } = this.#options;
+    if ((capabilities & Capability.earlyCommits) === 0) return;
     if (membership.proposed !== null || membership.oracle !== null) return;
     const to: Link[] = [];
     for (const follower of followers) {

@@ -35,7 +35,7 @@ export function longestSessionMs({ tickTimeMs, longestSession }: SwarmOptions): 
 /** Generates the zoo.cfg of a simulated server. */
 export function zooCfg(id: number, swarm: SwarmOptions): string {
   const { servers, observers, tickTimeMs, snapCount, preAllocKb, compression, flushDelayMs, outstandingLimit } = swarm;
-  const { settings, memberWithoutHold } = swarm.knobs;
+  const { settings, memberWithoutHold, memberWithoutEarlyCommits } = swarm.knobs;
   const lines = [
     `dataDir=/data`,
     ...(swarm.hasLogVolume ? ["dataLogDir=/logs"] : []),
@@ -53,6 +53,7 @@ export function zooCfg(id: number, swarm: SwarmOptions): string {
     ...Object.entries({ ...settings, ...(id === memberWithoutHold && { connectionHoldMs: 0 }) }).map(
       ([name, value]) => `${name}=${value}`,
     ),
+    ...(id === memberWithoutEarlyCommits ? ["earlyCommits=false"] : []),
     ...(compression === "" ? [] : [`snapshot.compression.method=${compression}`]),
     ...(swarm.localSessions ? ["localSessionsEnabled=true", "localSessionsUpgradingEnabled=true"] : []),
     ...(swarm.readers > 0 ? ["readonlymode.enabled=true"] : []),

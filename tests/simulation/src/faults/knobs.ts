@@ -14,6 +14,8 @@ export interface Knobs {
   readonly commitLogCount?: number;
   /** The id of the member that has `connectionHoldMs=0`. If it votes, no member holds connections. */
   readonly memberWithoutHold?: number;
+  /** The id of the member that has `earlyCommits=false`. */
+  readonly memberWithoutEarlyCommits?: number;
 }
 
 export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
@@ -55,7 +57,9 @@ const SNAP_LOG_RATIOS = [0.55, 2, 10];
 
 /** No hold, one that only a handover fits into, one that ends during most elections, and one that sessions limit. */
 const CONNECTION_HOLDS_MS = [0, 50, 250, 250, 60_000, 60_000, 60_000];
-const MEMBER_WITHOUT_HOLD_SHARE = 1 / 6;
+
+/** How often one member turns off a feature that the others have. */
+const MEMBER_WITHOUT_FEATURE_SHARE = 1 / 6;
 
 const COMMIT_LOG_COUNTS = [1, 2, 5, 20];
 
@@ -80,7 +84,8 @@ export function drawKnobs(rng: Rng, memberCount: number): Knobs {
     ...knobs,
     sizes: { ...knobs.sizes, ...largeTxns },
     settings: { ...knobs.settings, ...settings },
-    ...(rng.chance(share * MEMBER_WITHOUT_HOLD_SHARE) && { memberWithoutHold: rng.between(1, memberCount) }),
+    ...(rng.chance(share * MEMBER_WITHOUT_FEATURE_SHARE) && { memberWithoutHold: rng.between(1, memberCount) }),
+    ...(rng.chance(share * MEMBER_WITHOUT_FEATURE_SHARE) && { memberWithoutEarlyCommits: rng.between(1, memberCount) }),
   };
 }
 

@@ -129,22 +129,25 @@ export async function loseAckOfEarlyCommit(): Promise<SimulatedCluster> {
   return cluster;
 }
 
-const restartedFollower: Scenario = {
-  about: [],
-  title: "a follower restarts after an early commit whose ACK is lost, and its leader loses power during the sync",
-  async run() {
-    const cluster = await loseAckOfEarlyCommit();
-    const [s1, s2, s3] = cluster.firstThree;
-    cluster.kill(s1);
-    cluster.start(s1);
-    await cluster.holdBefore(s3, s1, ({ type }) => type === QuorumPacketType.UPTODATE);
-    powerOff(cluster, s3);
-    await cluster.waitUntilServing(s1, s2);
-    assert.ok(hasNode(s2, "/early"));
-    await cluster.assertConverges();
-  },
-  mutants: [{ ...WITHOUT_JOINING_RULE, fails: LOST_WRITE }],
-};
+const restartedFollowers = [true, false].map(
+  (earlyCommits): Scenario => ({
+    about: [],
+    title: `a follower restarts${earlyCommits ? "" : " with earlyCommits=false"} after an early commit whose ACK is lost, and its leader loses power during the sync`,
+    async run() {
+      const cluster = await loseAckOfEarlyCommit();
+      const [s1, s2, s3] = cluster.firstThree;
+      cluster.kill(s1);
+      s1.configText += `\nearlyCommits=${earlyCommits}\n`;
+      cluster.start(s1);
+      await cluster.holdBefore(s3, s1, ({ type }) => type === QuorumPacketType.UPTODATE);
+      powerOff(cluster, s3);
+      await cluster.waitUntilServing(s1, s2);
+      assert.ok(hasNode(s2, "/early"));
+      await cluster.assertConverges();
+    },
+    mutants: [{ ...WITHOUT_JOINING_RULE, fails: LOST_WRITE }],
+  }),
+);
 
 const reconnectedFollower: Scenario = {
   about: [],
@@ -310,7 +313,7 @@ const writeBehindSync: Scenario = {
 export const scenarios: readonly Scenario[] = [
   ...unflushedCopies,
   fiveVoters,
-  restartedFollower,
+  ...restartedFollowers,
   reconnectedFollower,
   pendingReconfig,
   observerMaster,

@@ -212,6 +212,7 @@ export class ServingLearner {
         connectionHoldMs: hasCapability(machine.leaderExtension, Capability.heldConnections)
           ? config.connectionHoldMs
           : 0,
+        earlyCommits: config.earlyCommits,
       }),
       applyCommitted: () => this.server.committer.flush(),
     });
