@@ -80,12 +80,12 @@ export class SessionSecret {
    * Adopts the secret of the leader of `epoch`.
    * @param secret undefined if the leader has no secret. Nothing is written then, because the new epoch makes the
    *   stored secret stale.
-   * @returns a promise that must resolve before the epoch is stored, or null if nothing is written
+   * @returns a promise that must resolve before the epoch is stored, or undefined if nothing is written
    */
-  adopt(secret: string | undefined, epoch: number): Promise<void> | null {
+  adopt(secret: string | undefined, epoch: number): Promise<void> | undefined {
     this.#use(secret ?? this.#secret, secret !== undefined);
     this.#warnIfPredictable();
-    return secret === undefined ? null : this.#write({ secret, epoch });
+    return secret === undefined ? undefined : this.#write({ secret, epoch });
   }
 
   /**

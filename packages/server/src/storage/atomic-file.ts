@@ -7,24 +7,32 @@ import { storageErrorFrom } from "./storage-error.ts";
 /** Matches text in which each character fits in one byte (up to U+00FF). */
 const BYTES_ONLY = /^[\0-\xff]*$/;
 
+/** The permissions of the new file, by default those of the file that it replaces, and the order of the write. */
+export interface AtomicWriteOptions extends CreateOptions {
+  /** Writes in progress that must succeed before the rename. NAME.tmp is written and synced meanwhile. */
+  readonly after?: readonly (Promise<void> | undefined)[];
+}
+
 /**
  * Replaces a small file atomically and durably: writes NAME.tmp, syncs it, renames it, and syncs the directory.
  * @param text one character per byte (Latin-1), as returned by `readSmallFile`
- * @param options the permissions of the new file. Default: those of the file that it replaces
  */
 export async function writeFileAtomically(
   disk: Disk,
   path: string,
   text: string,
-  options: CreateOptions = {},
+  { after = [], ...options }: AtomicWriteOptions = {},
 ): Promise<void> {
   if (!BYTES_ONLY.test(text)) throw new RangeError(`${path}: encode text into bytes first`);
   const unfinished = `${path}.tmp`;
   try {
-    await withFile(disk.open(unfinished, "create", { like: path, ...options }), async (file) => {
+    const written = withFile(disk.open(unfinished, "create", { like: path, ...options }), async (file) => {
       await file.write(Buffer.from(text, "latin1"), 0);
       await file.datasync();
     });
+    // After a failure, wait for the other writes too, so that a retry does not share a temporary file with them.
+    for (const result of await Promise.allSettled([...after, written]))
+      if (result.status === "rejected") throw result.reason;
     await disk.rename(unfinished, path);
     await disk.syncDirectory(dirname(path));
   } catch (error) {

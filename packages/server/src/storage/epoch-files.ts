@@ -17,7 +17,7 @@ export interface Epochs {
 export interface EpochRecord {
   /** The epochs that the files are known to have reached. */
   readonly epochs: Epochs;
-  /** Records that an epoch is about to be stored. Awaited before the epoch file is written. */
+  /** Records that an epoch is about to be stored. Awaited before the epoch file is replaced. */
   epochIntended(name: keyof Epochs, epoch: number): Promise<void>;
   epochStored(name: keyof Epochs, epoch: number): void;
 }
@@ -108,9 +108,15 @@ export class EpochFiles {
     return this.#written;
   }
 
-  async setCurrentEpoch(epoch: number): Promise<void> {
+  /** Updates the {@link EpochRecord} in advance, so that {@link setCurrentEpoch} usually need not wait for that. */
+  async prepareCurrentEpoch(epoch: number): Promise<void> {
+    await this.#record?.epochIntended("currentEpoch", epoch);
+  }
+
+  /** @param after a write in progress that must be durable before the epoch is */
+  async setCurrentEpoch(epoch: number, after?: Promise<void>): Promise<void> {
     invariant(epoch >= this.#currentEpoch, "currentEpoch never goes back");
-    this.#currentEpoch = await this.#write("currentEpoch", epoch);
+    this.#currentEpoch = await this.#write("currentEpoch", epoch, after);
   }
 
   async setAcceptedEpoch(epoch: number): Promise<void> {
@@ -160,12 +166,12 @@ export class EpochFiles {
     return epoch;
   }
 
-  async #write(name: keyof Epochs, epoch: number): Promise<number> {
+  async #write(name: keyof Epochs, epoch: number, after?: Promise<void>): Promise<number> {
     invariant(Number.isInteger(epoch) && epoch >= 0 && epoch <= MAX_EPOCH, "only a valid epoch is made durable");
     if (this.#isReadOnly) return epoch;
-    const writing = this.#written.then(async () => {
-      await this.#record?.epochIntended(name, epoch);
-      await writeFileAtomically(this.#disk, join(this.#directory, name), String(epoch));
+    const writing = this.#written.then(() => {
+      const earlier = [this.#record?.epochIntended(name, epoch), after];
+      return writeFileAtomically(this.#disk, join(this.#directory, name), String(epoch), { after: earlier });
     });
     this.#written = writing.catch(() => {});
     await writing;

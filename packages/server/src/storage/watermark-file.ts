@@ -99,7 +99,9 @@ export async function readWatermark(disk: Disk, directories: VersionDirectories)
 export async function writeWatermark(disk: Disk, directories: VersionDirectories, watermark: Watermark): Promise<void> {
   const split = directories.logs === directories.snapshots ? {} : { split: true };
   const text = withChecksum(JSON.stringify({ format: FORMAT, ...split, ...watermark }));
-  for (const path of watermarkPaths(directories)) await writeFileAtomically(disk, path, text);
+  let written: Promise<void> | undefined;
+  for (const path of watermarkPaths(directories)) written = writeFileAtomically(disk, path, text, { after: [written] });
+  await written;
 }
 
 /** Removes every copy, so that the next recovery takes the files as they are. @throws StorageError */

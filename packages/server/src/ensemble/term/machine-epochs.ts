@@ -65,7 +65,7 @@ export interface StoreEpochOptions {
  * Persists acceptedEpoch or currentEpoch and then calls `done`. Shuts the server down if the write fails.
  *
  * Invariant: the leader's membership is durable before currentEpoch, so a server that restarts in an epoch also knows
- * that epoch's membership.
+ * that epoch's membership. See "The fsyncs of a failover" in docs/internals/zab.md.
  */
 export function storeEpoch({ type, epoch }: EpochToStore, owners: EpochFileOwners, options: StoreEpochOptions): void {
   const { work, isRepair, clusterId, sessionSecret, done } = options;
@@ -75,13 +75,14 @@ export function storeEpoch({ type, epoch }: EpochToStore, owners: EpochFileOwner
   invariant(isAccepted || epoch <= epochs.acceptedEpoch, "an epoch is accepted before it becomes current");
   const votersStored = database.storage.recordMembership(owners.membership);
   const idStored = isAccepted || clusterId === null ? null : identity.storeClusterId(clusterId, epoch);
-  const secretStored = isAccepted ? null : owners.sessionSecret.adopt(sessionSecret, epoch);
-  const prepared = (): Promise<unknown> =>
-    secretStored === null ? membershipApplier.stored() : Promise.all([membershipApplier.stored(), secretStored]);
+  const secretStored = isAccepted ? undefined : owners.sessionSecret.adopt(sessionSecret, epoch);
   const stored = isAccepted
     ? epochs.setAcceptedEpoch(isRepair ? Math.max(epoch, epochs.acceptedEpoch) : epoch)
-    : prepared().then(() => (isRepair ? undefined : epochs.setCurrentEpoch(epoch)));
-  work.trackWrite(Promise.all([stored, idStored, votersStored]), "an epoch file cannot be written", () =>
-    done({ type: isAccepted ? "acceptedEpochStored" : "currentEpochStored", epoch }),
-  );
+    : membershipApplier.stored().then(() => (isRepair ? undefined : epochs.setCurrentEpoch(epoch, secretStored)));
+  const problem = "an epoch file cannot be written";
+  work.trackWrite(Promise.all([stored, secretStored, idStored, votersStored]), problem, () => {
+    // The disk would be idle while this server waits for its peer.
+    if (isAccepted && !isRepair) work.trackWrite(epochs.prepareCurrentEpoch(epoch), problem, () => {});
+    done({ type: isAccepted ? "acceptedEpochStored" : "currentEpochStored", epoch });
+  });
 }
