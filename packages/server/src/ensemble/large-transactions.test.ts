@@ -348,6 +348,8 @@ async function blockWithHeldWrites(
   const blockedMembers = blocksOnlyLeader ? [target.member] : ensemble.up;
   for (const blocked of blockedMembers)
     await slowWatcher(targetOf(ensemble, blocked), "n", { timeOut: 20_000, msPerNode: 50 });
+  // The short timeout applies from the first heartbeat on.
+  await ensemble.run(600);
   const sizeBefore = target.tree().nodes.size;
   const releaseMs = ensemble.clock.monotonicMs() + heldMs;
   const memberAt = (host: string) => ensemble.up.find((candidate) => candidate.host === host);
