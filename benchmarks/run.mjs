@@ -30,10 +30,10 @@ const options = /** @type {const} */ ({
 
 const help = (suites) => `usage: npm run bench -- [options]
 
-Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 80 minutes on two cores.
+Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 100 minutes on two cores.
 
   --quick            Run one smaller round of every suite, without a full warm-up
-  --only SUITE,...   Run only these suites
+  --only SUITE,...   Run only these suites; "failover" selects all that start with "failover."
   --rounds N         Number of rounds (slow suites run half as many)
   --seconds S        Duration of each load
   --znodes N         Number of znodes in the "memory" suite
@@ -48,7 +48,7 @@ Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 80 mi
   --from FILE,...    Use these raw results instead of measuring; a suite in a later file replaces the earlier results
 
 Suites:
-${suites.map(({ name, about }) => `  ${name.padEnd(12)} ${about}`).join("\n")}
+${suites.map(({ name, about }) => `  ${name.padEnd(24)} ${about}`).join("\n")}
 
 usage: npm run bench -- --paired [--earlier COMMIT] [--rounds 5]
 

@@ -92,7 +92,7 @@ async function runLoad(program, servers, { connections, window, readPercent, siz
   return JSON.parse((await must(program, args)).stdout);
 }
 
-/** etcd does not speak the ZooKeeper protocol, so this target works only in the "etcd" and "failover" suites. */
+/** etcd does not speak the ZooKeeper protocol, so this target works only in the "etcd" and "etcd-failover" suites. */
 export async function etcd(cache) {
   const programs = await build(cache);
   const { stdout } = await must(join(programs, "etcd"), ["--version"]);

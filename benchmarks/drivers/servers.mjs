@@ -12,9 +12,11 @@ import {
   comparePaired,
   describeRuns,
   drawPlot,
+  failoverSuites,
   goalRows,
   headlineRuns,
   headlineTable,
+  incidentTable,
   operatorTable,
   otherRows,
   parseRuns,
@@ -59,9 +61,9 @@ export async function benchServers(values) {
   const isComparison = runs.some(({ names }) => names.baseline !== undefined && !names.baseline.startsWith("Apache "));
   if (isComparison && runs.length > 1)
     exitWithUsageError("the results of --compare cannot be combined with other runs.");
-  console.log(
-    `\n${isComparison ? comparison(runs[0]) : sideBySide(runs)}\n\n${describeRuns(runs)}\n\n${remarks(runs)}`,
-  );
+  const tables = isComparison ? [comparison(runs[0])] : sideBySide(runs);
+  const parts = [...tables, incidentTable(runs, failoverSuites), describeRuns(runs), remarks(runs)];
+  console.log(`\n${parts.filter(Boolean).join("\n\n")}`);
   if (!values["write-docs"]) return;
   if (isComparison)
     exitWithUsageError("--write-docs only applies to a comparison with Apache ZooKeeper; nothing was written.");
@@ -84,14 +86,9 @@ function readRuns(file) {
   }
 }
 
-/**
- * Creates the targets that the suites need. Some have to be built first, so the others are not created.
- *
- * If etcd cannot be built, it is left out and `onEtcdMissing` gets the error, unless the command line asks for etcd.
- */
-async function selectTargets(selectedSuites, values, onEtcdMissing) {
+/** Creates the targets that the suites need. Some have to be built first, so the others are not created. */
+async function selectTargets(selectedSuites, values) {
   const { targets: only, compare, profile } = values;
-  const requiresEtcd = only?.split(",").includes("etcd") || selectedSuites.some(({ name }) => name === "etcd");
   const nodeFlags = profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${resolve(profile)}`];
   const candidate = () => vivarium({ stallReader, nodeFlags });
   const factories =
@@ -100,7 +97,7 @@ async function selectTargets(selectedSuites, values, onEtcdMissing) {
           candidate,
           baseline: apache,
           bare: () => bare({ stallReader }),
-          etcd: () => (requiresEtcd ? etcd(cache) : etcd(cache).catch(onEtcdMissing)),
+          etcd: () => etcd(cache),
         }
       : { candidate, baseline: () => vivarium({ stallReader, role: "baseline", ...checkoutOf(compare) }) };
   const roles = Object.keys(factories);
@@ -111,8 +108,7 @@ async function selectTargets(selectedSuites, values, onEtcdMissing) {
   if (!chosen.includes("candidate")) exitWithUsageError("--targets must include candidate.");
   const isNeeded = (role) => chosen.includes(role) && selectedSuites.some((suite) => suite.roles.includes(role));
   try {
-    const targets = await Promise.all(roles.filter(isNeeded).map((role) => factories[role]()));
-    return targets.filter((target) => target !== undefined);
+    return await Promise.all(roles.filter(isNeeded).map((role) => factories[role]()));
   } catch (error) {
     return exitWithUsageError(error.message);
   }
@@ -121,14 +117,9 @@ async function selectTargets(selectedSuites, values, onEtcdMissing) {
 async function measure(values) {
   const scale = scaleOf(values);
   const selectedSuites = selectSuites(values.only);
-  let isEtcdMissing = false;
-  const targets = await selectTargets(selectedSuites, values, (error) => {
-    console.error(`bench: leaving etcd out: ${error.message}`);
-    isEtcdMissing = true;
-  });
+  const targets = await selectTargets(selectedSuites, values);
   const about = { date: new Date().toISOString(), machine: machine(), commit: commitOf(root), scale };
   const collector = new ResultsCollector(about, targets);
-  if (isEtcdMissing) collector.remark("failover", "failover: etcd was left out, because it could not be built with Go");
   const display = new Display();
   const failures = [];
   await runSuites({
@@ -185,12 +176,13 @@ function scaleOf({
 function selectSuites(only) {
   if (only === undefined) return suites.filter(({ isOptIn }) => !isOptIn);
   const names = only.split(",");
-  const unknown = names.filter((name) => !suites.some((suite) => suite.name === name));
+  const selects = (name, suite) => suite.name === name || suite.name.startsWith(`${name}.`);
+  const unknown = names.filter((name) => !suites.some((suite) => selects(name, suite)));
   if (unknown.length > 0)
     exitWithUsageError(
       `unknown suite ${unknown.join(", ")}. Available suites: ${suites.map(({ name }) => name).join(", ")}.`,
     );
-  return suites.filter(({ name }) => names.includes(name));
+  return suites.filter((suite) => names.some((name) => selects(name, suite)));
 }
 
 /** Prints log lines with a progress line below them. The progress line appears only on a terminal. */
@@ -223,11 +215,19 @@ function goalsTable(runs) {
   return `${table(goals, columnNames(runs), { goals: true })}\n\n${reached} of ${goals.length} goals are reached.`;
 }
 
+const isIncident = (key) => key.startsWith("failover.");
+
+/** Formats the rows that the incident table does not show. Returns "" if there are none. */
+function otherTable(rows, names) {
+  const others = rows.filter(({ key }) => !isIncident(key));
+  return others.length === 0 ? "" : table(others, names);
+}
+
 /** Formats the results that have a goal, followed by all others. */
-const sideBySide = (runs) => `${goalsTable(runs)}\n\n${table(rowsOfRuns(runs, otherRows), columnNames(runs))}`.trim();
+const sideBySide = (runs) => [goalsTable(runs), otherTable(rowsOfRuns(runs, otherRows), columnNames(runs))];
 
 const comparison = (results) =>
-  table(otherRows(results, { except: [] }), { candidate: results.commit, baseline: results.names.baseline });
+  otherTable(otherRows(results, { except: [] }), { candidate: results.commit, baseline: results.names.baseline });
 
 const remarks = (runs) => runs.flatMap((results) => results.remarks.map(({ text }) => `- ${text}`)).join("\n");
 const runsWithCaveats = (runs) => [describeRuns(runs), remarks(runs)].filter(Boolean).join("\n\nCaveats:\n\n");
@@ -254,18 +254,21 @@ function writeDocs(runs) {
   // The CPU times of the longest turns are diagnostics, which only latest.json has.
   const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !key.startsWith("turn."));
   const isEtcd = (row) => row.peer?.role === "etcd";
+  const incidents = incidentTable(runs, failoverSuites) || "The published runs do not include the incidents.";
   const mainRuns = headlineRuns(runs);
   writeSections(join(root, "README.md"), { operators: operatorTable(runs), headline: readmeTable(runs) });
   writeSections(join(docs, "reference", "performance.md"), {
     headline: `${headlineTable(mainRuns)}\n\n${runsWithCaveats(mainRuns)}`,
+    incidents: `${incidents}\n\n${runsWithCaveats(runs.filter(({ metrics }) => Object.keys(metrics).some(isIncident)))}`,
     plots: writePlots(mainRuns).join("\n\n"),
   });
   writeSections(join(root, "benchmarks", "results.md"), {
     runs: runsWithCaveats(runs),
     projection: projectionTable(runs),
     goals: goalsTable(runs),
+    incidents,
     etcd: etcdTable(others.filter(isEtcd)),
-    others: table(
+    others: otherTable(
       others.filter((row) => !isEtcd(row)),
       columnNames(runs),
     ),

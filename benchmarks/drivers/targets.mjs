@@ -11,8 +11,9 @@ import { recipePartners } from "../../tests/interop/clients.mjs";
 import { javaArgs, startApache } from "../../tests/interop/lib/apache.mjs";
 import { must } from "../../tests/interop/lib/command.mjs";
 import { startEnsemble } from "../../tests/interop/lib/ensemble.mjs";
+import { Namespaces, namespaceSupportProblem } from "../../tests/interop/lib/namespaces.mjs";
 import { freePort } from "../../tests/interop/lib/net.mjs";
-import { cached, cliPackageIn } from "../../tests/interop/lib/paths.mjs";
+import { cached, cliPackageIn, interopDir } from "../../tests/interop/lib/paths.mjs";
 import { ServerProcess } from "../../tests/interop/lib/server-process.mjs";
 import { startVivarium } from "../../tests/interop/lib/vivarium.mjs";
 import { zkShellProgram } from "../../tests/interop/shell/zk-shell.mjs";
@@ -76,6 +77,26 @@ async function curatorRecipes(...task) {
   return parseResults(await must("java", await javaArgs("RecipeSpeed", recipeArgs(...task), options)));
 }
 
+/**
+ * `@vivarium/client` comes from `checkout`, so that `--compare` also compares the clients.
+ * @returns {Target["incidentClients"]}
+ */
+const incidentClients = (checkout) => async (library) => {
+  if (library === "vivarium")
+    return [process.execPath, join(root, "benchmarks", "drivers", "incident-clients.mjs"), checkout];
+  await recipePartners[library].prepare();
+  if (library === "kazoo")
+    return [join(cached("kazoo"), "bin", "python"), join(interopDir, "kazoo", "incident-clients.py")];
+  const options = { logLevel: "off", extraClasspath: [cached("java", "classes")] };
+  return ["java", ...(await javaArgs("IncidentClients", [], options))];
+};
+
+async function createNamespaces(count) {
+  const problem = await namespaceSupportProblem();
+  if (problem !== undefined) throw new Error(`a network partition needs root and network namespaces: ${problem}`);
+  return Namespaces.create(Array.from({ length: count }, (_, index) => index + 1));
+}
+
 /** Runs a program and discards its standard output. */
 async function runSilently(command, args) {
   const [code] = await once(spawn(command, args, { stdio: ["ignore", "ignore", "inherit"] }), "exit");
@@ -137,36 +158,64 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
     dumpLog,
     backUp,
     shell,
+    incidentClients: incidentClients(more.checkout ?? root),
     async start(dataDir = makeDirectory(), settings = {}, { heapMegabytes, measuresStalls = true } = {}) {
       const heap = kind === "apache" ? { jvm: jvmWith(heapMegabytes) } : {};
       const reader = measuresStalls ? readerOf(dataDir) : undefined;
       const lines = { ...config, ...settings };
       return withStalls(await start({ config: lines, wait: false, dataDir, ...options(reader), ...heap }), reader);
     },
-    async startEnsemble(settings = {}, { observers = 0, nodeFlags, quorumProxy, measuresStalls = true } = {}) {
+    async startEnsemble(settings = {}, ensembleOptions = {}) {
+      const {
+        observers = 0,
+        nodeFlags,
+        quorumProxy,
+        commandPrefix,
+        hasNamespaces,
+        measuresStalls = true,
+      } = ensembleOptions;
       const dir = makeDirectory();
       const readers = Array.from({ length: 3 + observers }, (_, index) =>
         measuresStalls ? readerOf(dir, `stall-${index + 1}`) : undefined,
       );
       const vivarium = (sid) => (kind === "vivarium" ? options(readers[sid - 1], nodeFlags) : {});
+      const namespaces = hasNamespaces ? await createNamespaces(readers.length) : undefined;
       const ensemble = await startEnsemble({
         kind: () => kind,
         dir,
         observers,
         quorumProxy,
+        commandPrefix,
+        namespaces,
+        start: false,
         loopbacks: observers > 0 ? 1 : 0,
-        config: { ...config, ...settings },
+        config: { ...config, ...settings, ...(hasNamespaces && { clientPortAddress: "0.0.0.0" }) },
         vivarium,
         ...(kind === "apache" ? { jvm } : {}),
       });
+      async function end() {
+        await ensemble.stop();
+        namespaces?.remove();
+        remove(dir);
+      }
+      try {
+        for (const { sid, port } of ensemble.members) await namespaces?.forward(sid, port);
+        await ensemble.start();
+      } catch (error) {
+        await end();
+        throw error;
+      }
       const servers = ensemble.members.map(({ process: member }, index) => withStalls(member, readers[index]));
+      const memberOf = (server) => ensemble.members[servers.indexOf(server)];
       return {
         servers,
         leader: async () => servers[(await ensemble.leader()).sid - 1],
-        async end() {
-          await ensemble.stop();
-          remove(dir);
+        async restart(server) {
+          await memberOf(server).stop();
+          await memberOf(server).start();
         },
+        isolate: (server) => namespaces.isolate(memberOf(server).sid),
+        end,
       };
     },
   };
@@ -251,11 +300,16 @@ export const bare = ({ stallReader }) => ({
     return {
       servers,
       leader: async () => servers[0],
+      restart: () => Promise.reject(new Error("the bare server cannot restart")),
+      isolate: () => Promise.reject(new Error("the bare server cannot be partitioned")),
       end: () => Promise.all(servers.map((server) => server.kill().then(() => remove(server.dataDir)))),
     };
   },
   async runRecipe() {
     throw new Error("the bare server has no recipes");
+  },
+  async incidentClients() {
+    throw new Error("the bare server has no sessions");
   },
   async shell() {
     throw new Error("the bare server has no shell");

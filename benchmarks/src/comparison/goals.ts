@@ -15,7 +15,7 @@ export const goals: readonly Goal[] = [
   { key: "sequential.follower", peer: "baseline", atLeast: 1.3 },
   { key: "zones.2ms.write", peer: "baseline", atLeast: 1.4 },
   { key: "zones.60ms.write", peer: "baseline", atLeast: 1.7 },
-  { key: "failover.hung", peer: "baseline", atMost: 0.3 },
+  { key: "failover.hung.writing.median", peer: "baseline", atMost: 0.3 },
   { key: "ensemble.reads", peer: "baseline", atLeast: 4 },
   { key: "ensemble.writes", peer: "baseline", atLeast: 3 },
   { key: "ensemble.memory", peer: "baseline", atMost: 0.3 },

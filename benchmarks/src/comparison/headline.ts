@@ -10,9 +10,6 @@ type Headlines = readonly (readonly [key: string, title?: string])[];
 const HEADLINES: Headlines = [
   ["sequential.leader", "Three servers, one write at a time through the leader"],
   ["sequential.follower", "The same through a follower"],
-  ["failover.killed", "Three servers, pause in writes after the leader is killed, with `fastFailover`"],
-  ["failover.hung", "The same after the leader hangs"],
-  ["failover.killed.disconnected", "Idle clients of the followers that are disconnected when the leader is killed"],
   ["zones.2ms.write", "One write at a time through a follower, with 2 ms round trips between the servers"],
   ["zones.60ms.write", "The same with 60 ms round trips"],
   ["ensemble.500.reads", "Three servers, reads: 500 × 1"],
@@ -37,9 +34,17 @@ const HEADLINES: Headlines = [
   ["large.restart"],
 ];
 const OPERATOR_HEADLINES: Headlines = [
-  ["failover.killed.disconnected", "Idle clients of the followers that are disconnected when the leader is killed"],
-  ["failover.killed", "Pause in writes after the leader is killed"],
-  ["failover.hung", "Pause in writes after the leader hangs"],
+  [
+    "failover.killed.idle.disconnected",
+    "The leader is killed: idle clients of the followers that are disconnected, of 24",
+  ],
+  ["failover.killed.writing.median", "The leader is killed: median pause of the followers' writers"],
+  ["failover.hung.writing.median", "The leader hangs: median pause of the followers' writers"],
+  ["failover.hung.writing.longest", "The leader hangs: longest pause of those writers"],
+  [
+    "failover.paused.writing.disconnected",
+    "The leader pauses for 3 s: writers of the followers that are disconnected, of 24",
+  ],
   ["zones.2ms.write", "Latency of a write through a follower, across zones (2 ms round trip)"],
   ["zones.60ms.write", "The same across regions (60 ms round trip)"],
 ];
@@ -55,7 +60,7 @@ const README_HEADLINES: Headlines = [
 const PROJECTED_CORES = 8;
 
 const threeDigits = (value: number): string => Number(value.toPrecision(3)).toLocaleString("en-US");
-const SUFFIXES: Readonly<Record<string, string>> = { "ops/s": "/s", "%": "%" };
+const SUFFIXES: Readonly<Record<string, string>> = { "ops/s": "/s", "%": "%", "×": "" };
 const withUnit = (value: number, unit: string): string => `${threeDigits(value)}${SUFFIXES[unit] ?? ` ${unit}`}`;
 const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 const runColumn = (runs: readonly Results[]): string[] => (runs.length > 1 ? ["Run"] : []);

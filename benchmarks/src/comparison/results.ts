@@ -1,4 +1,5 @@
 import type { BenchmarkResult, Unit } from "../../../packages/cli/dist/load-generator/index.js";
+import type { ClientResult } from "./client-outcome.ts";
 import type { Scale, Series } from "./suite.ts";
 import type { Role, Target } from "./target.ts";
 
@@ -27,6 +28,13 @@ export interface Remark {
   readonly text: string;
 }
 
+/** The step of a run that has measured something. */
+interface Origin {
+  readonly suite: string;
+  readonly role: Role;
+  readonly round: number;
+}
+
 /** All results of a benchmark run, in the format of the results file. */
 export interface Results {
   readonly date: string;
@@ -39,6 +47,8 @@ export interface Results {
   readonly lines: TargetSeries[];
   /** Caveats to show with the results, without duplicates. */
   readonly remarks: Remark[];
+  /** Each client of each incident. Only the file of a single run has them, and they are not published. */
+  clients?: (Origin & ClientResult)[];
 }
 
 /** Rounds to six significant digits, which keeps the results file small. */
@@ -56,10 +66,7 @@ export class ResultsCollector {
   }
 
   /** @throws Error if another suite has recorded a result with the same key. */
-  record(
-    where: { suite: string; role: Role; round: number },
-    { key, title, unit, better, value }: BenchmarkResult,
-  ): void {
+  record(where: Origin, { key, title, unit, better, value }: BenchmarkResult): void {
     const { suite, role, round } = where;
     const { metrics, measurements } = this.results;
     metrics[key] ??= { title, unit, better, suite };
@@ -68,6 +75,11 @@ export class ResultsCollector {
         `the suites ${metrics[key].suite} and ${suite} both use the key "${key}". Rename one of the keys.`,
       );
     measurements.push({ role, round, key, value: rounded(value) });
+  }
+
+  recordClients(where: Origin, clients: readonly ClientResult[]): void {
+    this.results.clients ??= [];
+    this.results.clients.push(...clients.map((client) => ({ ...where, ...client })));
   }
 
   recorded(role: Role, key: string): number[] {
@@ -87,8 +99,10 @@ export class ResultsCollector {
 
 /** Serializes the results as JSON with one measurement per line, so that diffs are readable. */
 export function resultsText(results: Results): string {
-  const { measurements, lines, ...about } = results;
-  const list = (items: readonly unknown[]) => items.map((item) => `    ${JSON.stringify(item)}`).join(",\n");
+  const { measurements, lines, clients, ...about } = results;
   const head = JSON.stringify(about, null, 1).slice(0, -2);
-  return `${head},\n "measurements": [\n${list(measurements)}\n ],\n "lines": [\n${list(lines)}\n ]\n}\n`;
+  const lists = Object.entries({ measurements, lines, ...(clients && { clients }) }).map(
+    ([name, items]) => ` "${name}": [\n${items.map((item) => `    ${JSON.stringify(item)}`).join(",\n")}\n ]`,
+  );
+  return `${[head, ...lists].join(",\n")}\n}\n`;
 }

@@ -14,6 +14,7 @@ const target = (role: Role): Target => ({
   runRecipe: () => Promise.reject(new Error("not in this test")),
   shell: () => Promise.reject(new Error("not in this test")),
   dumpLog: () => Promise.reject(new Error("not in this test")),
+  incidentClients: () => Promise.reject(new Error("not in this test")),
   remove: () => {},
 });
 

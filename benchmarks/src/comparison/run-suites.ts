@@ -59,6 +59,7 @@ async function runStep(
       collector.record({ suite: suite.name, role, round }, result);
       onResult(target, round, result);
     },
+    recordClients: (clients) => collector.recordClients({ suite: suite.name, role, round }, clients),
     recorded: (otherRole, key) => collector.recorded(otherRole, key),
     draw: (line) => collector.draw(role, line),
     remark: (text) => collector.remark(suite.name, `${name}: ${text}`),

@@ -106,9 +106,9 @@ test("the table for operators shows a rate as a latency, and only what was measu
   const about = { date: "2026-01-02", machine: "m", commit: "c", scale: scales.quick };
   const collector = new ResultsCollector(about, targets);
   for (const [role, metric] of [
-    ["candidate", milliseconds("failover.killed", "", 90)],
-    ["candidate", milliseconds("failover.hung", "", 2000)],
-    ["baseline", milliseconds("failover.hung", "", 10_000)],
+    ["candidate", milliseconds("failover.killed.writing.median", "", 90)],
+    ["candidate", milliseconds("failover.hung.writing.median", "", 2000)],
+    ["baseline", milliseconds("failover.hung.writing.median", "", 10_000)],
     ["candidate", opsPerSecond("zones.2ms.write", "", 400)],
     ["baseline", opsPerSecond("zones.2ms.write", "", 125)],
   ] as const) {

@@ -77,9 +77,9 @@ export function columnNames(runs: readonly Results[]): { candidate: string; base
   return { candidate: "Vivarium", baseline: name === undefined || others.length > 0 ? "Apache" : name };
 }
 
-/** Serializes runs as a JSON array. */
+/** Serializes runs as a JSON array, without the results of single clients. */
 export const runsText = (runs: readonly Results[]): string =>
-  `[\n${runs.map((results) => resultsText(results).trimEnd()).join(",\n")}\n]\n`;
+  `[\n${runs.map(({ clients: _, ...results }) => resultsText(results).trimEnd()).join(",\n")}\n]\n`;
 
 /**
  * Parses the output of `runsText` or `resultsText`.

@@ -1,4 +1,5 @@
 import type { BenchmarkResult } from "../../../packages/cli/dist/load-generator/index.js";
+import type { ClientResult } from "./client-outcome.ts";
 import type { Role, Target } from "./target.ts";
 
 /** The size of a benchmark run. */
@@ -69,6 +70,8 @@ export interface RunContext {
   /** Path of the zkload executable. */
   readonly zkload: string;
   record(result: BenchmarkResult): void;
+  /** Saves the result of each client of an incident with the raw results. */
+  recordClients(clients: readonly ClientResult[]): void;
   /** Returns the values of a metric that a target has recorded so far in this run, oldest first. */
   recorded(role: Role, key: string): number[];
   draw(line: Series): void;

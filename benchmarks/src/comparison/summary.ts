@@ -28,7 +28,7 @@ export interface Row {
  * Returns a metric's value in each round. That is the median of the round's measurements, or their maximum for the
  * metrics of event-loop stalls and event-loop turn times.
  */
-function byRound({ measurements }: Results, role: Role, key: string): Map<number, number> {
+export function byRound({ measurements }: Results, role: Role, key: string): Map<number, number> {
   const rounds = new Map<number, number[]>();
   for (const one of measurements) {
     if (one.role !== role || one.key !== key) continue;

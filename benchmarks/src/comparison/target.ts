@@ -27,6 +27,10 @@ export interface RunningEnsemble {
   readonly servers: readonly RunningServer[];
   /** Returns the current leader. */
   leader(): Promise<RunningServer>;
+  /** Stops a member gracefully, starts it again, and waits until it serves. `servers` keeps the old process. */
+  restart(server: RunningServer): Promise<unknown>;
+  /** Partitions a member from the other members, but not from its clients. It needs `hasNamespaces`. */
+  isolate(server: RunningServer): Promise<unknown>;
   /** Stops the processes and removes their data. */
   end(): Promise<unknown>;
 }
@@ -66,6 +70,8 @@ export interface RecipeLoad {
 /** zoo.cfg settings. */
 export type Settings = Readonly<Record<string, string | number | boolean>>;
 
+export type ClientLibrary = "curator" | "kazoo" | "vivarium";
+
 export type Program = readonly [file: string, ...args: string[]];
 
 /** The command lines that run a target's shell. */
@@ -99,7 +105,8 @@ export interface Target {
   /**
    * Starts a three-server ensemble with these additional settings, and waits until it serves clients. `nodeFlags` are
    * passed to the Node.js processes of Vivarium. `quorumProxy` receives each quorum port, and returns the port to which
-   * the other members connect instead.
+   * the other members connect instead. `commandPrefix` returns what precedes a member's command line. `hasNamespaces`
+   * runs each member in its own network namespace, which needs root.
    */
   startEnsemble(
     settings?: Settings,
@@ -107,6 +114,8 @@ export interface Target {
       readonly observers?: number;
       readonly nodeFlags?: readonly string[];
       readonly quorumProxy?: (port: number) => Promise<number>;
+      readonly commandPrefix?: (dataDir: string) => string[];
+      readonly hasNamespaces?: boolean;
     },
   ): Promise<RunningEnsemble>;
   /** Starts an etcd cluster of this size, and waits until it serves clients. etcd only. */
@@ -117,6 +126,8 @@ export interface Target {
     server: Pick<RunningServer, "port">,
     load: RecipeLoad,
   ): Promise<Readonly<Record<string, number>>>;
+  /** Returns the program that runs a library's clients, installing the library if necessary. See incident-clients.ts. */
+  incidentClients(library: ClientLibrary): Promise<Program>;
   /** Dumps a transaction log with this target's tool and discards the output. */
   dumpLog(file: string): Promise<void>;
   /** Runs `vivarium backup` against the admin server of a running server. Vivarium only. */

@@ -25,6 +25,7 @@ const launchers = { apache: startApache, vivarium: startVivarium };
  *   the other members connect instead
  * @property {Pick<import("./namespaces.mjs").Namespaces, "host" | "enter" | "quorumPort" | "electionPort">} [namespaces]
  *   runs each server in its own network namespace
+ * @property {(dataDir: string) => string[]} [commandPrefix] returns what precedes a member's command line
  * @property {string} [dir] parent of the members' directories
  * @property {boolean} [inheritOutput]
  * @property {string} [version] the Apache release (default APACHE_VERSION)
@@ -229,7 +230,7 @@ export class Ensemble {
       dataDir,
       port,
       inheritOutput,
-      enter: namespaces?.enter(sid),
+      enter: [...(namespaces?.enter(sid) ?? []), ...(this.#options.commandPrefix?.(dataDir) ?? [])],
       version,
       ...(jvm === undefined ? {} : { jvm }),
       ...vivarium(sid),

@@ -1,86 +1,163 @@
-import { CreateMode, OpCode, SetDataRequest } from "@vivarium/core/protocol";
-import {
-  fillerData,
-  LoadSession,
-  milliseconds,
-  openSessions,
-  withTimeout,
-} from "../../../../packages/cli/dist/load-generator/index.js";
-import { connectTo, FAST_FAILOVER, SAMPLE_TIMING, untilFastFailoverApplies } from "../fast-failover.ts";
-import { HOST, hostsOf, network } from "../server-probes.ts";
+/** Measures what real clients experience in incidents of a three-server ensemble. benchmarks/README.md has the method. */
+import { dirname } from "node:path";
+import { setTimeout as wait } from "node:timers/promises";
+import { type ClientResult, isUndisturbed, outcomeOf } from "../client-outcome.ts";
+import { FAST_FAILOVER, SAMPLE_TIMING, untilFastFailoverApplies } from "../fast-failover.ts";
+import { type IncidentClient, IncidentClients } from "../incident-clients.ts";
+import { incidentMetrics } from "../incident-table.ts";
+import { viewOf } from "../server-probes.ts";
+import { slowDiskPrefix, slowDownDisk } from "../slow-disk.ts";
 import { allRounds, type RunContext, type Suite } from "../suite.ts";
-import type { EtcdCluster, RunningServer } from "../target.ts";
-import { writePauseMs } from "../write-pause.ts";
+import type { RunningEnsemble, RunningServer } from "../target.ts";
 
-/**
- * The time after which the writer gives up and tries the other member. A member may never answer a request that it
- * received during the failover, so the measured pause can be too long by this much.
- */
-const ATTEMPT_TIMEOUT_MS = 250;
-const STATUS_TIMEOUT_MS = 5000;
-/** The number of idle clients on the followers. */
-const IDLE_CLIENTS = 100;
-const PROBE_TIMEOUT_MS = 30_000;
-const DATA = fillerData(1);
-const neverAborted = new AbortController().signal;
+const PAUSE_MS = 3000;
+/** The duration of the other faults that end. It is longer than `syncLimit` ticks and one more tick. */
+const FAULT_MS = 15_000;
+const SLOW_SYNC_MS = 2500;
+const CPU_SHARE = 0.02;
+const CPU_CHECK_MS = 5;
+/** The time that an operator waits after a restarted member serves, before stopping the next one. */
+const RESTART_INTERVAL_MS = 3000;
+/** How long all clients must work normally before the fault, and before the measurement ends. */
+const QUIET_MS = 3000;
+/** The longest wait for the clients to start, and to recover. */
+const DEADLINE_MS = 120_000;
+const POLL_MS = 250;
 
-/** A hung process closes no connections, like a frozen virtual machine, so only a timeout detects the failure. */
-const FAULTS = [
-  { key: "killed", title: "is killed", signal: "SIGKILL" },
-  { key: "stopped", title: "is shut down", signal: "SIGTERM" },
-  { key: "hung", title: "hangs", signal: "SIGSTOP" },
-] as const;
+interface Scene {
+  readonly ensemble: RunningEnsemble;
+  readonly leader: RunningServer;
+  readonly follower: RunningServer;
+}
 
-/**
- * Measures how long writes stop after the leader fails or hands over, and how many clients lose their connection. All
- * clients use only the other two members, so the pause is that of the ensemble.
- *
- * A further measurement includes the time that `@vivarium/client` takes to leave a hung leader.
- * Each measurement has its own ensemble.
- */
-export const failover: Suite = {
-  name: "failover",
-  about:
-    "three servers: the pause and the disconnected clients if the leader is killed, shut down or hangs (etcd needs Go)",
-  roles: ["candidate", "baseline", "etcd"],
-  rounds: allRounds,
-  async run(context) {
-    const { target, record, setStatus } = context;
-    for (const { key, title, signal } of FAULTS) {
-      setStatus(`the leader ${title}`);
-      const etcd = await target.startEtcd?.(3);
-      const { pauseMs, disconnected } = await (etcd === undefined
-        ? withEnsemble(context, (leader, servers) => measureFailover(leader, servers, signal))
-        : etcdPauseMs(etcd, signal)
-            .then((pauseMs) => ({ pauseMs, disconnected: undefined }))
-            .finally(() => etcd.end()));
-      record(milliseconds(`failover.${key}`, `pause in writes after the leader ${title}`, pauseMs));
-      if (disconnected === undefined) continue;
-      record({
-        key: `failover.${key}.disconnected`,
-        title: `clients disconnected after the leader ${title}, of ${IDLE_CLIENTS} on the followers`,
-        unit: "%",
-        better: "less",
-        value: (100 * disconnected) / IDLE_CLIENTS,
-      });
-    }
-    if (target.role !== "candidate") return;
-    const title = "pause in the writes of a @vivarium/client whose server is the leader that hangs";
-    setStatus(title);
-    record(milliseconds("failover.client", title, await withEnsemble(context, clientPauseMs)));
+interface Incident {
+  readonly key: string;
+  readonly about: string;
+  /** The member that fails. An incident without one affects all members alike. */
+  readonly fails?: "leader" | "follower";
+  /** Whether the failed member never serves again, so that all its clients must leave it. */
+  readonly isPermanent?: boolean;
+  readonly isPartition?: boolean;
+  /** Causes the fault. Resolves when the fault has ended, or when only the clients' recovery remains to be awaited. */
+  inject(scene: Scene): unknown;
+}
+
+const INCIDENTS: readonly Incident[] = [
+  {
+    key: "killed",
+    about: "the leader is killed",
+    fails: "leader",
+    isPermanent: true,
+    inject: ({ leader }) => leader.kill(),
   },
-};
+  {
+    key: "stopped",
+    about: "the leader hands over on SIGTERM",
+    fails: "leader",
+    isPermanent: true,
+    inject: ({ leader }) => leader.stop(),
+  },
+  {
+    key: "hung",
+    about: "the leader hangs",
+    fails: "leader",
+    isPermanent: true,
+    inject: ({ leader }) => process.kill(leader.pid, "SIGSTOP"),
+  },
+  {
+    key: "paused",
+    about: `the leader pauses for ${PAUSE_MS / 1000} s`,
+    fails: "leader",
+    async inject({ leader }) {
+      process.kill(leader.pid, "SIGSTOP");
+      await wait(PAUSE_MS);
+      process.kill(leader.pid, "SIGCONT");
+    },
+  },
+  {
+    key: "partitioned",
+    about: "the leader is partitioned",
+    fails: "leader",
+    isPermanent: true,
+    isPartition: true,
+    async inject({ ensemble, leader }) {
+      await ensemble.isolate(leader);
+      // Until the leader steps down, a client that has left it can return to it.
+      await wait(FAULT_MS);
+    },
+  },
+  {
+    key: "throttled",
+    about: "the leader is short of CPU",
+    fails: "leader",
+    inject: ({ leader }) => limitCpu(leader),
+  },
+  {
+    key: "stalled-disk",
+    about: "the leader's disk stalls",
+    fails: "leader",
+    inject: ({ leader }) => slowDownDisk(leader, { syncMs: FAULT_MS, durationMs: FAULT_MS }),
+  },
+  {
+    key: "hung-follower",
+    about: "a follower hangs",
+    fails: "follower",
+    isPermanent: true,
+    inject: ({ follower }) => process.kill(follower.pid, "SIGSTOP"),
+  },
+  {
+    key: "slow-disks",
+    about: "all disks are slow",
+    inject: ({ ensemble }) =>
+      Promise.all(
+        ensemble.servers.map((server) => slowDownDisk(server, { syncMs: SLOW_SYNC_MS, durationMs: FAULT_MS })),
+      ),
+  },
+  {
+    key: "rolling-restart",
+    about: "a rolling restart",
+    async inject({ ensemble, leader }) {
+      for (const follower of ensemble.servers.filter((server) => server !== leader)) {
+        await ensemble.restart(follower);
+        await wait(RESTART_INTERVAL_MS);
+      }
+      await ensemble.restart(leader);
+    },
+  },
+];
+
+/** One suite for each incident, so that an incident can be run and published alone. `--only failover` selects all. */
+export const failoverSuites: readonly Suite[] = INCIDENTS.map((incident) => {
+  const info = { name: `failover.${incident.key}`, about: incident.about };
+  return {
+    ...info,
+    roles: ["candidate", "baseline"],
+    rounds: allRounds,
+    async run(context) {
+      const clients = await withEnsemble(context, incident, (scene) => measure(context, incident, scene));
+      context.recordClients(clients);
+      for (const metric of incidentMetrics(info, clients)) context.record(metric);
+    },
+  };
+});
 
 async function withEnsemble<T>(
-  { target }: RunContext,
-  measure: (leader: RunningServer, servers: readonly RunningServer[]) => Promise<T>,
+  { target, zkload }: RunContext,
+  { isPartition = false }: Incident,
+  work: (scene: Scene) => Promise<T>,
 ): Promise<T> {
-  const ensemble = await target.startEnsemble(target.isJvm === true ? SAMPLE_TIMING : FAST_FAILOVER);
+  const ensemble = await target.startEnsemble(target.isJvm === true ? SAMPLE_TIMING : FAST_FAILOVER, {
+    commandPrefix: await slowDiskPrefix(dirname(zkload)),
+    hasNamespaces: isPartition,
+    measuresStalls: false,
+  });
   try {
     const leader = await ensemble.leader();
+    const follower = ensemble.servers.find((server) => server !== leader);
+    if (follower === undefined) throw new RangeError("expected a follower");
     // With --compare, the baseline is a commit that may not have the setting.
     if (target.role === "candidate") await untilFastFailoverApplies(leader);
-    return await measure(leader, ensemble.servers);
+    return await work({ ensemble, leader, follower });
   } finally {
     // A stopped process does not handle the SIGTERM that `end` sends.
     await Promise.all(ensemble.servers.map((server) => server.kill()));
@@ -88,92 +165,81 @@ async function withEnsemble<T>(
   }
 }
 
-async function measureFailover(leader: RunningServer, servers: readonly RunningServer[], signal: NodeJS.Signals) {
-  const followers = servers.filter((server) => server !== leader);
-  const idle = await openSessions(network, hostsOf(...followers), IDLE_CLIENTS);
+async function measure({ target, setStatus }: RunContext, incident: Incident, scene: Scene): Promise<ClientResult[]> {
+  const clients = new IncidentClients(scene.ensemble.servers);
   try {
-    const pauseMs = await ensemblePauseMs(leader, followers, signal);
-    // An open connection may still be held, so only one that answers counts as kept.
-    const probes = Promise.allSettled(idle.map(setData));
-    const outcomes = await withTimeout(PROBE_TIMEOUT_MS, "the idle clients' writes", neverAborted, probes);
-    return { pauseMs, disconnected: outcomes.filter(({ status }) => status === "rejected").length };
+    setStatus("starting the clients");
+    await clients.start(target);
+    await untilReady(clients);
+
+    setStatus(incident.about);
+    const fromMs = Date.now();
+    await incident.inject(scene);
+
+    setStatus("waiting for the clients to recover");
+    const isOnFailedMember = ({ server }: IncidentClient) => server === (incident.fails && scene[incident.fails]);
+    // An idle client of a hung member looks undisturbed until its own timeout.
+    const hasYetToLeave = (client: IncidentClient) =>
+      incident.isPermanent === true &&
+      isOnFailedMember(client) &&
+      !outcomeOf(client.events, { fromMs, toMs: Date.now() }).disconnected;
+    await wait(QUIET_MS);
+    const unrecovered = await waitForAll(clients, (client) => isQuiet(client) && !hasYetToLeave(client));
+    const toMs = Date.now();
+    return clients.all.map((client) => ({
+      library: client.library,
+      sessionTimeoutMs: client.sessionTimeoutMs,
+      isWriter: client.isWriter,
+      isOnFailedMember: isOnFailedMember(client),
+      ...outcomeOf(client.events, { fromMs, toMs }),
+      unrecovered: unrecovered.includes(client),
+    }));
   } finally {
-    for (const session of idle) session.drop();
+    clients.stop();
   }
 }
 
-const setData = (session: LoadSession) =>
-  session.call(OpCode.setData, (writer) => SetDataRequest.write(writer, { path: "/", data: DATA, version: -1 }));
+const isQuiet = ({ events }: IncidentClient) =>
+  isUndisturbed(events, { fromMs: Date.now() - QUIET_MS, toMs: Date.now() });
 
-/** After each failed write, the writer opens a new session on the other follower. */
-async function ensemblePauseMs(leader: RunningServer, followers: readonly RunningServer[], signal: NodeJS.Signals) {
-  let failures = 0;
-  let session: LoadSession | undefined;
-  const write = async () => {
-    try {
-      const address = { host: HOST, port: portInTurn(followers, failures) };
-      session ??= await LoadSession.open(network, address, { deadlineMs: ATTEMPT_TIMEOUT_MS });
-      await withTimeout(ATTEMPT_TIMEOUT_MS, "setData", neverAborted, setData(session));
-    } catch (error) {
-      session?.drop();
-      session = undefined;
-      failures++;
-      throw error;
-    }
-  };
-  return writePauseMs(write, () => process.kill(leader.pid, signal)).finally(() => session?.drop());
+/** @throws Error if a client does not start, or may no longer be on its member. */
+async function untilReady(clients: IncidentClients): Promise<void> {
+  const namesOf = (some: readonly IncidentClient[]) => some.map(({ name }) => name).join(", ");
+  const isReady = ({ events }: IncidentClient) =>
+    events.some(({ type, atMs }) => type === "ready" && atMs < Date.now() - QUIET_MS);
+  const late = await waitForAll(clients, (client) => isReady(client) && isQuiet(client));
+  if (late.length > 0) throw new Error(`these clients were not ready after ${DEADLINE_MS} ms: ${namesOf(late)}`);
+  const moved = clients.all.filter(({ events }) => outcomeOf(events, { fromMs: 0, toMs: Date.now() }).disconnected);
+  if (moved.length > 0)
+    throw new Error(`these clients were disconnected before the incident: ${namesOf(moved)}. Use an idle machine.`);
 }
 
-/** @throws Error if the client loses its session or its ephemeral node. */
-async function clientPauseMs(leader: RunningServer, servers: readonly RunningServer[]): Promise<number> {
-  const client = await connectTo(leader, servers);
-  try {
-    const sessionId = client.session.id;
-    await client.create("/lock", DATA, { mode: CreateMode.EPHEMERAL });
-    const hang = () => {
-      if (client.server !== `${HOST}:${leader.port}`) throw new Error("the client left the leader before it hung");
-      process.kill(leader.pid, "SIGSTOP");
-    };
-    const pauseMs = await writePauseMs(() => client.setData("/", DATA), hang);
-    const owner = (await client.exists("/lock"))?.ephemeralOwner;
-    if (client.session.id !== sessionId || owner !== sessionId) {
-      throw new Error(
-        `expected session ${sessionId} to survive and own /lock, but the client has session ${client.session.id} and the owner is ${owner ?? "none"}`,
-      );
-    }
-    return pauseMs;
-  } finally {
-    await client.close();
+/** Waits until the condition holds for all clients at once. At the deadline, returns those for which it does not. */
+async function waitForAll(clients: IncidentClients, condition: (client: IncidentClient) => boolean) {
+  const deadlineMs = performance.now() + DEADLINE_MS;
+  for (;;) {
+    clients.checkRunning();
+    const remaining = clients.all.filter((client) => !condition(client));
+    if (remaining.length === 0 || performance.now() > deadlineMs) return remaining;
+    await wait(POLL_MS);
   }
 }
 
-async function etcdPauseMs({ servers }: EtcdCluster, signal: NodeJS.Signals): Promise<number> {
-  const isLeader = await Promise.all(
-    servers.map(async ({ port }) => {
-      const status = await postToEtcd(port, "/v3/maintenance/status", {}, STATUS_TIMEOUT_MS);
-      const { header, leader } = status as { header: { member_id: string }; leader?: string };
-      return leader === header.member_id;
-    }),
-  );
-  const leader = servers[isLeader.indexOf(true)];
-  if (leader === undefined) throw new Error("no etcd member reports that it is the leader");
-  const followers = servers.filter((server) => server !== leader);
-  const put = { key: btoa("key"), value: Buffer.from(DATA).toString("base64") };
-  let failures = 0;
-  const write = () =>
-    postToEtcd(portInTurn(followers, failures), "/v3/kv/put", put, ATTEMPT_TIMEOUT_MS).catch((error) => {
-      failures++;
-      throw error;
-    });
-  return writePauseMs(write, () => process.kill(leader.pid, signal));
+/**
+ * Suspends a server whenever it has used more than its share of a core, as a container's CPU limit does.
+ *
+ * @throws Error if the server never reached the limit.
+ */
+async function limitCpu({ pid }: RunningServer): Promise<void> {
+  const view = viewOf(pid);
+  const [startMs, startSeconds] = [performance.now(), view.cpuSeconds()];
+  let wasLimited = false;
+  for (let elapsedMs = 0; elapsedMs < FAULT_MS; elapsedMs = performance.now() - startMs) {
+    const isOverLimit = (view.cpuSeconds() - startSeconds) * 1000 > elapsedMs * CPU_SHARE;
+    process.kill(pid, isOverLimit ? "SIGSTOP" : "SIGCONT");
+    wasLimited ||= isOverLimit;
+    await wait(CPU_CHECK_MS);
+  }
+  process.kill(pid, "SIGCONT");
+  if (!wasLimited) throw new Error(`the leader never used more than ${CPU_SHARE} cores`);
 }
-
-/** Calls etcd's gRPC gateway. See https://etcd.io/docs/latest/dev-guide/api_grpc_gateway/. */
-async function postToEtcd(port: number, path: string, body: object, timeoutMs: number): Promise<unknown> {
-  const request = { method: "POST", body: JSON.stringify(body), signal: AbortSignal.timeout(timeoutMs) };
-  const response = await fetch(`http://${HOST}:${port}${path}`, request);
-  if (!response.ok) throw new Error(`etcd answered ${path} with ${response.status}: ${await response.text()}`);
-  return response.json();
-}
-
-const portInTurn = (servers: readonly { port: number }[], turn: number) => servers[turn % servers.length]?.port ?? 0;

@@ -6,8 +6,9 @@ import { connections, latency } from "./connections.ts";
 import { curves } from "./curves.ts";
 import { ensemble } from "./ensemble.ts";
 import { etcd } from "./etcd.ts";
+import { etcdFailover } from "./etcd-failover.ts";
 import { extensions } from "./extensions.ts";
-import { failover } from "./failover.ts";
+import { failoverSuites } from "./failover.ts";
 import { ioThreads } from "./io-threads.ts";
 import { largeTransactions } from "./large-transactions.ts";
 import { largeTree } from "./large-tree.ts";
@@ -43,10 +44,11 @@ export const suites: readonly Suite[] = [
   metrics,
   ensemble,
   etcd,
+  etcdFailover,
   latency,
   observers,
   changes,
-  failover,
+  ...failoverSuites,
   stability,
   opening,
   start,
