@@ -7,6 +7,7 @@ import { combineRuns, describeRuns, parseRuns, rowsOfRuns, runsText } from "./ru
 import { scales } from "./suite.ts";
 import { goalRows, otherRows } from "./summary.ts";
 import type { Role } from "./target.ts";
+import { cellsOf } from "./testing/results.ts";
 
 type Value = readonly [suite: string, role: Role, key: string, value: number];
 
@@ -19,18 +20,6 @@ function runOf(commit: string, ...values: Value[]): Results {
   }
   return collector.results;
 }
-
-/** Returns the cells of a Markdown table below its heading. */
-const cellsOf = (table: string): string[][] =>
-  table
-    .split("\n")
-    .slice(2)
-    .map((line) =>
-      line
-        .slice(2, -2)
-        .split(" | ")
-        .map((cell) => cell.trim()),
-    );
 
 const older = runOf(
   "old",

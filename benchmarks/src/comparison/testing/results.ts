@@ -13,6 +13,18 @@ const info = (title: string, unit: MetricInfo["unit"], better: MetricInfo["bette
 const values = (role: Role, key: string, ...rounds: number[]): Measurement[] =>
   rounds.map((value, index) => ({ role, round: index + 1, key, value }));
 
+/** Returns the cells of a Markdown table below its heading. */
+export const cellsOf = (table: string): string[][] =>
+  table
+    .split("\n")
+    .slice(2)
+    .map((line) =>
+      line
+        .slice(2, -2)
+        .split(" | ")
+        .map((cell) => cell.trim()),
+    );
+
 /** Example results for tests. */
 export const results: Results = {
   date: "2026-01-02T03:04:05.678Z",
