@@ -7,6 +7,7 @@ import { combineRuns, describeRuns, parseRuns, rowsOfRuns, runsText } from "./ru
 import { scales } from "./suite.ts";
 import { goalRows, otherRows } from "./summary.ts";
 import type { Role } from "./target.ts";
+import { cellsOf } from "./testing/results.ts";
 
 type Value = readonly [suite: string, role: Role, key: string, value: number];
 
@@ -19,18 +20,6 @@ function runOf(commit: string, ...values: Value[]): Results {
   }
   return collector.results;
 }
-
-/** Returns the cells of a Markdown table below its heading. */
-const cellsOf = (table: string): string[][] =>
-  table
-    .split("\n")
-    .slice(2)
-    .map((line) =>
-      line
-        .slice(2, -2)
-        .split(" | ")
-        .map((cell) => cell.trim()),
-    );
 
 const older = runOf(
   "old",
@@ -106,9 +95,9 @@ test("the table for operators shows a rate as a latency, and only what was measu
   const about = { date: "2026-01-02", machine: "m", commit: "c", scale: scales.quick };
   const collector = new ResultsCollector(about, targets);
   for (const [role, metric] of [
-    ["candidate", milliseconds("failover.killed", "", 90)],
-    ["candidate", milliseconds("failover.hung", "", 2000)],
-    ["baseline", milliseconds("failover.hung", "", 10_000)],
+    ["candidate", milliseconds("failover.killed.writing.median", "", 90)],
+    ["candidate", milliseconds("failover.hung.writing.median", "", 2000)],
+    ["baseline", milliseconds("failover.hung.writing.median", "", 10_000)],
     ["candidate", opsPerSecond("zones.2ms.write", "", 400)],
     ["baseline", opsPerSecond("zones.2ms.write", "", 125)],
   ] as const) {
