@@ -195,8 +195,8 @@ export const scenarios: readonly Scenario[] = [
       cluster.isolate(leader);
       await pause(cluster, [leader], LONG_PAUSE_MS);
       client.send(create("/a"));
-      const newcomer = cluster.rawClient(leader);
-      newcomer.sendConnectRequest({ timeOut: 600_000 });
+      const connecting = cluster.rawClient(leader);
+      connecting.sendConnectRequest({ timeOut: 600_000 });
       await cluster.advance(3000);
       assert.ok(await isAnswered(cluster, setup.idle), "it answers reads and pings meanwhile");
       cluster.heal();
