@@ -227,7 +227,7 @@ export const ensembleSettings = {
     form: "both",
     kind: integer({ min: 0, unit: "ms" }),
     default: "500",
-    doc: "Time that a leader waits after SIGTERM for the requests in progress, and for a follower to catch up and take over. Slow requests can extend it by half. Without a successor, the other servers hold an election. 0 disables the transfer.",
+    doc: "Time that a leader waits, after SIGTERM or if its disk has stalled, for the requests in progress, and for a follower to catch up and take over. Slow requests can extend it by half. Without a successor, the other servers hold an election. 0 disables the transfer.",
     whenToChange:
       "Raise it if followers on a slow network cannot catch up in time. Set it to 0 if a script expects the server to exit at once.",
     isExperimental: true,

@@ -294,8 +294,6 @@ export class ClientListener implements ConnectionHost {
     this.held.holdOrClose(withSessions, term, reason);
     this.#service?.suspend(this.held.connections());
     this.#service = null;
-    // This member is cut off or has a stalled disk, so it will not serve them soon.
-    if (term === "sync_limit") this.#parked.release();
     this.#releaseEndedService();
   }
 
@@ -310,6 +308,11 @@ export class ClientListener implements ConnectionHost {
    */
   awaitSuccessor(): void {
     this.#parked.startParking();
+  }
+
+  /** Ends the wait of {@link awaitSuccessor}, because this server will not serve soon. */
+  stopAwaitingSuccessor(): void {
+    this.#parked.release();
   }
 
   /** Destroys all connections and discards their unsent output. */

@@ -23,6 +23,8 @@ export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
  *   hold        ClientConnection      a later term continues the connection
  *   closing     (never cleared)       the server is shutting down, or the memory budget has dropped the connection
  *
+ * The dispatcher also sets `admission` for a closing session, until the connection closes or a later term continues it.
+ *
  * A closed connection is always read, because the client's FIN arrives after all its other data.
  */
 export class ReadControl {

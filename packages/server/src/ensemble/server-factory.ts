@@ -28,7 +28,7 @@ interface TermOptions {
   readonly writeWindowBytes: number;
   /** Whether the leader accepts the protocol extensions' writes. */
   readonly hasCapableLeader: boolean;
-  readonly writeGate?: WriteGate;
+  readonly writeGate?: WriteGate | undefined;
 }
 
 /**

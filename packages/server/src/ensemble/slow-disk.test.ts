@@ -75,6 +75,21 @@ for (const [description, settings] of [
   });
 }
 
+test("a leader that has handed over because of its disk refuses new clients at once", async () => {
+  const ensemble = await Ensemble.start({ latencyMs: 1, settings: { connectionHoldMs: 0 } });
+  const { leader } = ensemble;
+  const client = await ensemble.client(leader);
+  leader.disk.hang();
+  client.send(create("/n"));
+  await ensemble.until("the term ends", () => leader.role === null);
+  const refused = await ensemble.connect(leader);
+  refused.sendConnectRequest({});
+  await ensemble.run(50);
+  assert.ok(refused.isClosed);
+  leader.disk.resume();
+  await ensemble.assertConverged();
+});
+
 const WEIGHTS = { "group.1": "1:2:3", "weight.1": 1, "weight.2": 1, "weight.3": 2 };
 
 for (const { name, options = {}, fault } of [

@@ -419,6 +419,7 @@ export class TermCycle {
     if (isEstablished) this.#unavailableSinceMs = this.#nowMs;
     this.#hold.onTermEnded(term, end);
     if (end.successor !== undefined) port.listener.awaitSuccessor();
+    else if (end.hasTimedOut) port.listener.stopAwaitingSuccessor();
     const wasRestricted = restriction.isActive;
     const beginElection = (): void => {
       // A restricted server needs an election, unless its roll call has already admitted it to this term.

@@ -55,7 +55,7 @@ export class DiskMonitor {
     this.#onFault = onFault;
   }
 
-  /** A total that grows by the time for which this process has paused during a disk operation. */
+  /** A total whose growth during a disk operation is the time for which this process has paused. It also grows while idle. */
   get pausedMs(): number {
     return this.#running.stalledMs(this.#clock.monotonicMs());
   }

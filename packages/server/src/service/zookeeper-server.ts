@@ -127,12 +127,12 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
   readonly committer: Committer;
   readonly dispatcher: RequestDispatcher;
   readonly connectionThrottle: ConnectionThrottle;
+  readonly writeGate: WriteGate;
   readonly startedMs: number;
   readonly #establishedZxid: Zxid;
   readonly #authenticator: ClientAuthenticator;
   readonly #establisher: SessionEstablisher;
   readonly #watchLimit: WatchLimit;
-  readonly #writeGate: WriteGate;
   #path: WritePath = NO_PATH;
   /** Set from `prepareHandover` until the requests in progress are answered. */
   #onRequestsAnswered: (() => void) | null = null;
@@ -159,7 +159,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     this.startedMs = clock.monotonicMs();
     this.#establishedZxid = options.establishedZxid ?? 0;
     this.sessions = options.sessions;
-    this.#writeGate = options.writeGate ?? OPEN_GATE;
+    this.writeGate = options.writeGate ?? OPEN_GATE;
     this.#authenticator = new ClientAuthenticator({
       auth: options.auth,
       config,
@@ -242,9 +242,13 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     this.#submitInternal(internalWrite(0n, OpCode.deleteContainer, encode(PathRequest, { path })));
   }
 
-  /** @param connection for createSession, the connection that waits for it */
-  #submitInternal(write: OwnedWrite, connection: ClientConnection | null = null): void {
-    this.#writeGate.whenOpen(() => this.#path.submit(write, connection, null));
+  #submitInternal(write: OwnedWrite): void {
+    this.writeGate.whenOpen(() => this.#path.submit(write, null, null));
+  }
+
+  /** Opening or resuming a session is a write, unless the session is local. */
+  #gateOf(sessionId: bigint): WriteGate {
+    return this.sessions.local?.get(sessionId) === undefined ? this.writeGate : OPEN_GATE;
   }
 
   connectionOf(sessionId: bigint): ClientConnection | undefined {
@@ -450,7 +454,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
       clock: this.clock,
       limits: requestLimits(this.config, limitBytes, writeWindowBytes),
       stats: this.stats,
-      writeGate: this.#writeGate,
+      writeGate: this.writeGate,
       meter: this.meter,
       authenticator: this.#authenticator,
       traffic,
@@ -531,11 +535,11 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
       },
       createSession: (connection, session) => {
         const write = internalWrite(session.id, OpCode.createSession, encode(int, session.timeoutMs));
-        this.#submitInternal(write, connection);
+        this.#gateOf(session.id).whenOpen(() => this.#path.submit(write, connection, null));
       },
       resume: (resumption, answer) => {
         this.stats.revalidations++;
-        sessions.resume(resumption, answer);
+        this.#gateOf(resumption.id).whenOpen(() => sessions.resume({ ...resumption, nowMs: this.nowMs }, answer));
       },
       resumed: (connection, session) => this.#established(connection, session),
       log: (level, message, fields) => this.log[level](message, fields),

@@ -7,6 +7,8 @@ export interface SessionExpiryHost {
   readonly config: { readonly tickTimeMs: number };
   readonly listener: { readonly listening: ListeningTime; flush(): void };
   readonly scheduler: Scheduler;
+  /** Sessions expire only after the resumptions that wait at this gate. */
+  readonly writeGate: { whenOpen(action: () => void): void };
   readonly sessionCloser: { expireDue(byMs: number): boolean };
 }
 
@@ -40,7 +42,7 @@ export class SessionExpiry {
     this.#timer = clock.setTimer(delayMs, () => {
       this.#beforeExpiry();
       this.#tickMs = clock.monotonicMs();
-      this.#task.schedule();
+      this.#host.writeGate.whenOpen(this.#task.schedule);
       this.start();
     });
   }

@@ -299,7 +299,7 @@ export class TxnLogWriter {
       const durationMs = Math.round(tookMs);
       if (durationMs > fsyncWarningThresholdMs) {
         onWarning(
-          `syncing ${bytes.length} bytes to ${file.path} took ${durationMs} ms, so every write waited that long; is the disk shared or failing?`,
+          `syncing ${bytes.length} bytes to ${file.path} took ${durationMs} ms, so every write waited that long; is the disk shared or failing? A pause of this process can add up to 500 ms to that time`,
         );
       }
     }

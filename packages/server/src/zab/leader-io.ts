@@ -59,7 +59,7 @@ export type LeaderInput =
    */
   | { readonly type: "transfer"; readonly timeoutMs: number }
   /**
-   * This server has paused, and may have been replaced. The leader starts a PING round, which replaces that of an earlier
+   * This server may have been replaced. The leader starts a PING round, which replaces that of an earlier
    * `confirm`. Until a quorum has answered it, the leader steps down as soon as too few followers are connected.
    */
   | { readonly type: "confirm"; readonly id: number }

@@ -228,6 +228,14 @@ export class Leader {
     );
   }
 
+  /** Whether every quorum of the connected followers has one that has sent nothing since a PING at or before `sinceMs`. */
+  isQuorumSilent(sinceMs: number): boolean {
+    const { id: ownId, membership } = this.#options;
+    const isConnected = (id: number): boolean => id === ownId || this.#links.isLiveFollower(id);
+    const responds = (id: number): boolean => isConnected(id) && !this.#links.linkOf(id)?.isSilentSince(sinceMs);
+    return membership.hasQuorum(isConnected) && !membership.hasQuorum(responds);
+  }
+
   get learners(): ConnectedLearners {
     return this.#links;
   }
@@ -622,7 +630,7 @@ export class Leader {
   }
 
   /**
-   * Followers that have disconnected during a pause have probably elected another leader. The leader therefore does not
+   * Followers that disconnect after a pause or a silence have probably elected another leader. The leader therefore does not
    * give them until the next tick to reconnect, because its clients' writes wait meanwhile.
    */
   #continueConfirmation({ id, round }: { id: number; round: number }): void {
@@ -630,7 +638,7 @@ export class Leader {
       this.#confirmation = null;
       this.#outputs.push({ type: "confirmed", id });
     } else if (this.#nowMs >= this.#reconnectingUntilMs) {
-      this.#stepDownWithoutQuorum("this server has paused, and too few followers are left for a quorum");
+      this.#stepDownWithoutQuorum("this server has paused or was cut off, and too few followers are left for a quorum");
     }
   }
 

@@ -113,6 +113,11 @@ export class LearnerLink {
     return this.phase === LinkPhase.active && nowMs - this.#pingedMs < limitMs && !this.lags(nowMs, limitMs);
   }
 
+  /** Whether the learner has sent nothing since a PING that was sent at or before `ms`. */
+  isSilentSince(ms: number): boolean {
+    return this.#pingedMs <= ms;
+  }
+
   proposed(zxid: Zxid, nowMs: number): void {
     if (this.#timedZxid === -1) {
       this.#timedZxid = zxid;

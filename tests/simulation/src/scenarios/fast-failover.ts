@@ -209,10 +209,18 @@ export const scenarios: readonly Scenario[] = [
       const { cluster, leader } = await open(3);
       const { session, connection } = await cluster.rawSession(cluster.firstThree[0], null, SESSION_MS);
       connection.destroy();
+      const { network } = cluster.sim;
+      const [{ machine: first }, { machine: second }] = cluster.firstThree;
       for (let stalls = 0; stalls < 3; stalls++) {
         await cluster.advance(3000);
-        for (const server of cluster.servers) cluster.isolate(server);
+        cluster.isolate(leader);
+        network.partition(first, second);
+        network.partition(second, first);
         await cluster.advance(2600);
+        // TCP waits longest before it resends the leader's packets, because they were lost first.
+        network.heal(first, second);
+        network.heal(second, first);
+        await cluster.advance(600);
         cluster.heal();
       }
       assert.equal(leader.countEvents("termEnded"), 0);

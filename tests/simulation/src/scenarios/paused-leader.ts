@@ -1,5 +1,5 @@
 /**
- * Scenarios for a leader that wakes from a pause, with `fastFailover`. If it has been replaced, it must log nothing, so that
+ * Scenarios for a leader that has paused or was cut off, with `fastFailover`. If it has been replaced, it must log nothing, so that
  * it rejoins with a DIFF and keeps its clients. See docs/internals/fast-failover.md. The server with the highest ID leads first.
  */
 import assert from "node:assert/strict";
@@ -16,9 +16,9 @@ const SHORT_PAUSE_MS = 1600;
 /** The followers elect another leader. */
 const LONG_PAUSE_MS = 3500;
 
-async function open(settings: readonly string[] = []) {
+async function open(settings: readonly string[] = [], { observers = 0 } = {}) {
   const config = (): string[] => ["fastFailover=true", "tickTime=2000", "syncLimit=5", ...settings];
-  const cluster = await SimulatedCluster.open({ config });
+  const cluster = await SimulatedCluster.open({ config, observers });
   const [follower, , leader] = cluster.firstThree;
   const idle = await cluster.rawSession(leader);
   await cluster.advance(1000);
@@ -183,6 +183,54 @@ const wakes = sources.flatMap(({ what, settings, survivesElection, arrange }): S
   },
 ]);
 
+const slowConfirmations = [
+  { member: "the leader", serverId: 3 },
+  { member: "an observer", serverId: 4 },
+].map(
+  ({ member, serverId }): Scenario => ({
+    about: [],
+    title: `a resumption on ${member} waits for longer than its session timeout until the leader is confirmed`,
+    async run() {
+      const { cluster, leader } = await open([], { observers: 1 });
+      const { followers } = cluster;
+      const first = await cluster.rawSession(leader, null, 4000);
+      for (const { machine } of followers) machine.freeze();
+      await pause(cluster, [leader], SHORT_PAUSE_MS);
+      first.connection.destroy();
+      const client = cluster.rawClient(cluster.servers[serverId - 1] as ServerNode);
+      client.sendConnectRequest({ ...first.session, timeOut: 4000 });
+      await pause(cluster, followers, 6800);
+      await cluster.until("a ConnectResponse", () => client.connectResponse !== undefined, 200);
+      assert.equal(client.connectResponse?.timeOut, 4000);
+      await cluster.assertConverges();
+    },
+  }),
+);
+
+const shortPartitions = [
+  { when: "after its followers have left", writeMs: 2500 },
+  { when: "just after the partition", writeMs: 3020 },
+].map(
+  ({ when, writeMs }): Scenario => ({
+    about: [],
+    title: `a leader is cut off for 3 s, and gets a write ${when}`,
+    async run() {
+      const setup = await open();
+      const { cluster, leader } = setup;
+      const client = await cluster.rawSession(leader);
+      cluster.isolate(leader);
+      for (let passedMs = 0; passedMs <= 3020; passedMs += 20) {
+        if (passedMs === writeMs) client.send(create("/a"));
+        if (passedMs === 3000) cluster.heal();
+        await cluster.advance(20);
+      }
+      await assertRejoins(setup);
+      await cluster.until("the write", () => hasSucceeded(client), 1000);
+      await cluster.assertConverges();
+    },
+  }),
+);
+
 export const scenarios: readonly Scenario[] = [
   ...wakes,
   {
@@ -274,25 +322,36 @@ export const scenarios: readonly Scenario[] = [
       await cluster.assertConverges();
     },
   },
+  ...slowConfirmations,
+  ...shortPartitions,
   {
     about: [],
-    title: "a client resumes its session on a leader that waits for longer than the session timeout to be confirmed",
+    title: "a client gives up on a follower during the leader's pause, and resumes its session on the leader",
     async run() {
-      const { cluster, leader } = await open();
-      const { followers } = cluster;
-      const first = await cluster.rawSession(leader, null, 4000);
-      for (const { machine } of followers) machine.freeze();
+      const { cluster, leader, follower } = await open();
+      const { session } = await cluster.rawSession(cluster.firstThree[1]);
+      leader.machine.freeze();
+      const abandoned = cluster.rawClient(follower);
+      abandoned.sendConnectRequest({ ...session, timeOut: 600_000 });
+      await cluster.advance(SETTLE_MS);
+      const client = cluster.rawClient(leader);
+      client.sendConnectRequest({ ...session, timeOut: 600_000 });
       await pause(cluster, [leader], SHORT_PAUSE_MS);
-      first.connection.destroy();
-      let client = first;
-      for (let attempts = 0; attempts < 4; attempts++) {
-        client = cluster.rawClient(leader);
-        client.sendConnectRequest({ ...first.session, timeOut: 4000 });
-        await cluster.advance(1800);
-      }
-      for (const { machine } of followers) machine.thaw();
-      await cluster.until("a ConnectResponse", () => client.connectResponse !== undefined, 200);
-      assert.equal(client.connectResponse?.timeOut, 4000);
+      await cluster.advance(SETTLE_MS);
+      assert.equal(await client.outcome(create("/a")), "OK");
+      await cluster.assertConverges();
+    },
+  },
+  {
+    about: [],
+    title: "a leader that waits to be confirmed opens local sessions",
+    async run() {
+      const { cluster, leader } = await open(["localSessionsEnabled=true"]);
+      cluster.isolate(leader);
+      await pause(cluster, [leader], SHORT_PAUSE_MS);
+      const { session } = await cluster.rawSession(leader);
+      assert.ok(await isAnswered(cluster, await cluster.rawSession(leader, session)));
+      assert.equal(leader.countEvents("termEnded"), 0);
       await cluster.assertConverges();
     },
   },
@@ -303,7 +362,7 @@ export const scenarios: readonly Scenario[] = [
       const { cluster, leader } = await open();
       const client = await cluster.rawSession(leader);
       const messages: string[] = [];
-      leader.onLog = ({ message }) => messages.push(message);
+      leader.onLog = ({ message, fields }) => messages.push(`${message} ${fields?.["reason"]}`);
       // An fsync that is stopped together with its process ends shortly after the pause.
       cluster.disks.setSyncLatency(leader, LONG_PAUSE_MS + 2 * SETTLE_MS, /log\./);
       client.send(create("/a"));

@@ -4,10 +4,15 @@ import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { Membership } from "../../zab/index.ts";
 import type { ElectionDriver } from "../election/election-driver.ts";
-import { Silence } from "./silence.ts";
+import { SILENT_HEARTBEATS, Silence } from "./silence.ts";
 
 /** The number of heartbeats for which a voter's report counts. */
 const REPORT_HEARTBEATS = 4;
+/**
+ * For how many heartbeats a voter must have been reachable during the silence before its report counts. After a stall of
+ * all links, the reports can arrive before TCP has resent the leader's heartbeats.
+ */
+const CONTACT_HEARTBEATS = 4;
 
 export interface LearnerFailoverOptions {
   readonly clock: Clock;
@@ -35,6 +40,8 @@ export class LearnerFailover {
   readonly #silence: Silence;
   /** The voters that have agreed during the current silence, each with the value of `#heartbeats` at that time. */
   readonly #reports = new Map<number, number>();
+  /** The value of `#heartbeats` when each voter was first heard during the current silence. */
+  readonly #contacts = new Map<number, number>();
   #heartbeats = 0;
   #hasShortTimeouts = false;
   #timer: Timer | null = null;
@@ -51,7 +58,16 @@ export class LearnerFailover {
 
   /** Whether the short timeout applies and has run out. */
   get isMasterSilent(): boolean {
-    return this.#hasShortTimeouts && this.#silence.isLong;
+    return this.#isSilentFor(SILENT_HEARTBEATS);
+  }
+
+  /** Polls begin early, so that the wait for `CONTACT_HEARTBEATS` usually delays no failover. */
+  get #isPolling(): boolean {
+    return this.#isSilentFor(SILENT_HEARTBEATS - CONTACT_HEARTBEATS);
+  }
+
+  #isSilentFor(heartbeats: number): boolean {
+    return this.#hasShortTimeouts && this.#silence.heartbeats >= heartbeats;
   }
 
   /** Checks the master's silence at the interval of its heartbeats, until `stop`. */
@@ -70,10 +86,14 @@ export class LearnerFailover {
   }
 
   onNotification(from: number, { state, leader, peerEpoch, extension }: Notification): void {
+    if (!this.#isPolling) return;
+    const contactSince = this.#contacts.get(from) ?? this.#heartbeats;
+    this.#contacts.set(from, contactSince);
     if (!this.isMasterSilent) return;
     const { leaderId, epoch } = this.#options;
     const hasLeft = state === ServerState.LOOKING || leader !== leaderId || peerEpoch > epoch;
-    if (hasLeft || extension?.isLeaderSilent === true) this.#reports.set(from, this.#heartbeats);
+    const isSettled = this.#heartbeats - contactSince >= CONTACT_HEARTBEATS;
+    if (hasLeft || (extension?.isLeaderSilent === true && isSettled)) this.#reports.set(from, this.#heartbeats);
     else this.#reports.delete(from);
     this.#leaveIfAgreed();
   }
@@ -84,9 +104,12 @@ export class LearnerFailover {
     onHeartbeat(this.#hasShortTimeouts);
     this.#heartbeats++;
     this.#silence.onHeartbeat(isExcused(masterId));
-    if (!this.isMasterSilent) return this.#reports.clear();
+    if (!this.#isPolling) {
+      this.#contacts.clear();
+      return this.#reports.clear();
+    }
     for (const id of membership.allKnownVoters) if (id !== membership.id && election.isPollable(id)) election.poll(id);
-    this.#leaveIfAgreed();
+    if (this.isMasterSilent) this.#leaveIfAgreed();
   }
 
   #leaveIfAgreed(): void {

@@ -32,9 +32,9 @@ export class Silence {
     this.#receivedBytes = this.#stream.totalReceivedBytes;
   }
 
-  /** Whether the peer has been silent for the short timeout, and still is. */
-  get isLong(): boolean {
-    return this.#heartbeats >= SILENT_HEARTBEATS && !this.#hasReceived;
+  /** For how many heartbeat intervals the peer has been silent. */
+  get heartbeats(): number {
+    return this.#hasReceived ? 0 : this.#heartbeats;
   }
 
   get #hasReceived(): boolean {

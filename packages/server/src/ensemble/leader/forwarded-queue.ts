@@ -47,8 +47,10 @@ export class ForwardedQueue {
   readonly #waiting = new Fifo<{ forwarded: KeptForwarded; queuedMs: number }>();
   readonly #task: Task;
   #waitingBytes = 0;
+  /** The size of the requests that have arrived at the closed gate, and wait there. */
+  #gatedBytes = 0;
   #uncheckedCount = 0;
-  /** True from the moment that a turn runs out of time, or the gate is closed, until the task has emptied the queue. */
+  /** True from the moment that a turn runs out of time until the task has emptied the queue. */
   #isDeferred = false;
   #isStopped = false;
 
@@ -61,7 +63,7 @@ export class ForwardedQueue {
   }
 
   get waitingBytes(): number {
-    return this.#waitingBytes;
+    return this.#waitingBytes + this.#gatedBytes;
   }
 
   /**
@@ -69,13 +71,24 @@ export class ForwardedQueue {
    * only.
    */
   push(forwarded: Forwarded): void {
+    const { writeGate, isConnected } = this.#options;
+    if (writeGate.isOpen()) return this.#admit(forwarded);
+    // The gate keeps the order between a revalidation and a resumption of the same session on the leader.
+    const kept = copyOf(forwarded);
+    this.#gatedBytes += sizeOf(kept);
+    writeGate.whenOpen(() => {
+      this.#gatedBytes -= sizeOf(kept);
+      if (!this.#isStopped && isConnected(kept)) this.#admit(kept);
+    });
+  }
+
+  #admit(forwarded: Forwarded): void {
     const { clock, stats } = this.#options;
     stats.pipeline.forwardedQueueSize.add(this.#waiting.length);
-    if (!this.#isDeferred && this.#mayHandle()) {
+    if (!this.#isDeferred) {
       stats.pipeline.forwardedWait.add(0);
       return this.#handleNow(forwarded);
     }
-    this.#isDeferred = true;
     this.#waiting.push({ forwarded: copyOf(forwarded), queuedMs: clock.monotonicMs() });
     this.#waitingBytes += sizeOf(forwarded);
     while (this.#waitingBytes > this.#options.limitBytes && this.#mayHandle()) this.#handleNext();

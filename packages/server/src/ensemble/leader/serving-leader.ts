@@ -18,7 +18,7 @@ import {
 import type { ClientConnection, ClientListener, PendingRequest } from "../../connections/index.ts";
 import { FencedPath, readForwardedWrite } from "../../extensions/index.ts";
 import { SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
-import { LeaderPath, OPEN_GATE, type OwnedWrite, type WriteGate } from "../../requests/index.ts";
+import { LeaderPath, type OwnedWrite } from "../../requests/index.ts";
 import { ContainerReaper, crc32, type ZooKeeperServer } from "../../service/index.ts";
 import { leaderSessionCheck, type Session, SessionExpiry, SessionTracker } from "../../sessions/index.ts";
 import type { WriteRequest } from "../../tree/index.ts";
@@ -94,7 +94,6 @@ export class ServingLeader {
   readonly #resumptions: ResumptionLog;
   readonly #expiry: SessionExpiry;
   readonly #path: FencedPath<ClientConnection, PendingRequest>;
-  readonly #writeGate: WriteGate;
   readonly #forwardedQueue: ForwardedQueue;
   readonly #containerReaper: ContainerReaper;
   readonly #flushTimes: FlushTimes;
@@ -115,14 +114,13 @@ export class ServingLeader {
     this.#machine = machine;
     this.#driver = driver;
     this.#streams = streams;
-    this.#writeGate = options.failover?.check ?? OPEN_GATE;
     this.#zxid = machine.nextZxid - 1;
     this.#flushTimes = new FlushTimes(options.stats);
     const sessions = new SessionTracker({
       ...config,
       ids: servers.sessionIds,
       listening: options.listener.listening,
-      logResumption: (id, done) => this.#writeGate.whenOpen(() => this.#resumptions.log(id, done)),
+      logResumption: (id, done) => this.#resumptions.log(id, done),
     });
     this.#sessions = sessions;
     this.#reportedSessions = new ReportedSessions({
@@ -133,7 +131,7 @@ export class ServingLeader {
     const server = servers.forTerm(machine.epoch, sessions, {
       writeWindowBytes: limits.writeWindowBytes,
       hasCapableLeader: true,
-      writeGate: this.#writeGate,
+      writeGate: options.failover?.check,
     });
     this.server = server;
     const path = this.#newLeaderPath();
@@ -156,7 +154,7 @@ export class ServingLeader {
       stats: server.stats,
       scheduler: server.scheduler,
       turn: server.listener.turn,
-      writeGate: this.#writeGate,
+      writeGate: server.writeGate,
       limitBytes: Math.min(QUEUE_LIMIT_FACTOR * internalSizes.heavyWriteWindowBytes, limits.outstandingBytes),
       handle: (forwarded) => this.#handleLearnerMessage(forwarded),
       isConnected: ({ link }) => streams.isOpen(link),
@@ -251,7 +249,10 @@ export class ServingLeader {
     // An earlier request of the same batch may have closed the connection.
     if (!this.#streams.isOpen(forwarded.link)) return;
     // The client is active now, even if its revalidation has to wait in the queue.
-    if (forwarded.type === "revalidate") this.#keepAlive(forwarded.sessionId, forwarded.timeOut);
+    if (forwarded.type === "revalidate") {
+      const { sessionId, timeOut } = forwarded;
+      this.server.writeGate.whenOpen(() => this.#keepAlive(sessionId, timeOut));
+    }
     this.#forwardedQueue.push(forwarded);
   }
 
@@ -419,6 +420,6 @@ export class ServingLeader {
     const done = this.#syncs.get(id);
     this.#syncs.delete(id);
     // The answer releases the writes behind the sync.
-    if (done !== undefined) this.server.committer.whenApplied(() => this.#writeGate.whenOpen(done));
+    if (done !== undefined) this.server.committer.whenApplied(() => this.server.writeGate.whenOpen(done));
   }
 }
