@@ -108,11 +108,6 @@ export class EpochFiles {
     return this.#written;
   }
 
-  /** Updates the {@link EpochRecord} in advance, so that {@link setCurrentEpoch} usually need not wait for that. */
-  async prepareCurrentEpoch(epoch: number): Promise<void> {
-    await this.#record?.epochIntended("currentEpoch", epoch);
-  }
-
   /** @param after a write in progress that must be durable before the epoch is */
   async setCurrentEpoch(epoch: number, after?: Promise<void>): Promise<void> {
     invariant(epoch >= this.#currentEpoch, "currentEpoch never goes back");

@@ -38,8 +38,6 @@ export class WatermarkKeeper {
   readonly #options: WatermarkKeeperOptions;
   /** What the next write stores, apart from the progress of the log. Null while no recovery has validated the files. */
   #state: Watermark | null = null;
-  /** What the file holds. Null during a write, and after one has failed. */
-  #stored: Watermark | null = null;
   /** The writer whose progress raises the watermark. Null from a truncation until the next `start` or `replaced`. */
   #log: TxnLogWriter | null = null;
   /** Writes run one at a time, in order. */
@@ -91,20 +89,17 @@ export class WatermarkKeeper {
    *
    * The watermark also moves to the end of the log. A currentEpoch vouches for the whole history before it, so a member
    * that lost a part of that history must not win an election with it.
-   *
-   * A repeated call writes nothing, unless the watermark has changed since.
    * @throws StorageError
    */
   async epochIntended(name: keyof Epochs, epoch: number): Promise<void> {
     const state = this.#state;
     if (state === null || epoch === state[name]) return;
-    if (epoch < state[name] || epoch !== state.intendedEpochs?.[name]) {
-      const intendedEpochs = { ...state.intendedEpochs, [name]: Math.max(state[name], epoch) };
-      this.#state = { ...state, [name]: Math.min(state[name], epoch), intendedEpochs };
-    }
+    const intendedEpochs = { ...state.intendedEpochs, [name]: Math.max(state[name], epoch) };
+    this.#state = { ...state, [name]: Math.min(state[name], epoch), intendedEpochs };
+    const { disk, directories } = this.#options;
     await this.#enqueue(async () => {
       await this.#followLog();
-      if (this.#state !== null && this.#state !== this.#stored) await this.#store(this.#state);
+      if (this.#state !== null) await writeWatermark(disk, directories, this.#state);
     });
   }
 
@@ -134,17 +129,18 @@ export class WatermarkKeeper {
       this.#log = null;
       if (this.#state === null) return lowerWatermark(disk, directories, zxid);
       this.#state = lowered(this.#state, zxid);
-      await this.#store(this.#state);
+      await writeWatermark(disk, directories, this.#state);
     });
   }
 
   /** Records that a durable snapshot at `zxid` replaced the state. @throws StorageError */
   replaced(zxid: Zxid): Promise<void> {
+    const { disk, directories } = this.#options;
     return this.#enqueue(async () => {
       if (this.#state === null) return;
       this.#log = this.#options.log();
       if (zxid > 0) this.#state = { ...withReplacement(this.#state, zxid), zxid };
-      await this.#store(this.#state);
+      await writeWatermark(disk, directories, this.#state);
     });
   }
 
@@ -165,12 +161,12 @@ export class WatermarkKeeper {
   }
 
   #raise({ isClean } = { isClean: false }): Promise<void> {
-    const { onWarning } = this.#options;
+    const { disk, directories, onWarning } = this.#options;
     return this.#enqueue(async () => {
       const isComplete = await this.#followLog();
       if (this.#state === null) return;
       try {
-        await this.#store(isClean && isComplete ? { ...this.#state, isClean } : this.#state);
+        await writeWatermark(disk, directories, { ...this.#state, isClean: isClean && isComplete });
         this.#isFailing = false;
       } catch (error) {
         if (isProgrammingError(error)) throw error;
@@ -179,12 +175,6 @@ export class WatermarkKeeper {
         this.#isFailing = true;
       }
     });
-  }
-
-  async #store(watermark: Watermark): Promise<void> {
-    this.#stored = null;
-    await writeWatermark(this.#options.disk, this.#options.directories, watermark);
-    this.#stored = watermark;
   }
 
   /** Moves `#state` to the last transaction that is durable in the log. @returns false if the log could not be synced */

@@ -6,16 +6,16 @@ import { beginFailover, type Failover, FSYNC_MS, LOG_DIRECTORY, SECRET } from ".
 await testScenarios(import.meta.url);
 
 const cases: readonly (Failover & { name: string; fsyncs: number })[] = [
-  { name: "with the default settings", fsyncs: 11 },
-  { name: "with a follower that is behind", isBehind: true, fsyncs: 13 },
+  { name: "with the default settings", fsyncs: 13 },
+  { name: "with a follower that is behind", isBehind: true, fsyncs: 14 },
   { name: "with a session secret", settings: [SECRET], fsyncs: 13 },
-  { name: "with dataLogDir", settings: [LOG_DIRECTORY], fsyncs: 13 },
-  { name: "with reconfigEnabled", settings: ["reconfigEnabled=true"], fsyncs: 11 },
+  { name: "with dataLogDir", settings: [LOG_DIRECTORY], fsyncs: 17 },
+  { name: "with reconfigEnabled", settings: ["reconfigEnabled=true"], fsyncs: 13 },
   {
     name: "with a secret, dataLogDir and a follower that is behind",
     settings: [SECRET, LOG_DIRECTORY],
     isBehind: true,
-    fsyncs: 17,
+    fsyncs: 18,
   },
 ];
 

@@ -122,10 +122,10 @@ export const scenarios: readonly Scenario[] = [
     run: () => cutPowerAtEachStep(1, { slowFile: /watermark/ }),
     mutants: [
       {
-        bug: "the watermark from before a sync is taken to cover the sync",
+        bug: "the watermark is not raised to the end of a sync",
         file: "storage/watermark-keeper.ts",
-        from: "await this.#followLog(); if (this.#state !== null &&",
-        to: "if (this.#state !== this.#stored) await this.#followLog(); if (this.#state !== null &&",
+        from: "await this.#followLog(); if (this.#state !== null)",
+        to: "if (this.#state !== null)",
         fails: /the watermark covers the history of currentEpoch/,
       },
     ],

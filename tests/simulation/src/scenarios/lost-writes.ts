@@ -74,8 +74,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the watermark is not raised before an epoch is stored",
         file: "storage/watermark-keeper.ts",
-        from: "await this.#followLog(); if (this.#state !== null &&",
-        to: "if (this.#state !== null &&",
+        from: "await this.#followLog(); if (this.#state !== null)",
+        to: "if (this.#state !== null)",
         fails: WRITE_IS_LOST,
       },
     ],

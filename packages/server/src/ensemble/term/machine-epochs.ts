@@ -79,10 +79,7 @@ export function storeEpoch({ type, epoch }: EpochToStore, owners: EpochFileOwner
   const stored = isAccepted
     ? epochs.setAcceptedEpoch(isRepair ? Math.max(epoch, epochs.acceptedEpoch) : epoch)
     : membershipApplier.stored().then(() => (isRepair ? undefined : epochs.setCurrentEpoch(epoch, secretStored)));
-  const problem = "an epoch file cannot be written";
-  work.trackWrite(Promise.all([stored, secretStored, idStored, votersStored]), problem, () => {
-    // The disk would be idle while this server waits for its peer.
-    if (isAccepted && !isRepair) work.trackWrite(epochs.prepareCurrentEpoch(epoch), problem, () => {});
-    done({ type: isAccepted ? "acceptedEpochStored" : "currentEpochStored", epoch });
-  });
+  work.trackWrite(Promise.all([stored, secretStored, idStored, votersStored]), "an epoch file cannot be written", () =>
+    done({ type: isAccepted ? "acceptedEpochStored" : "currentEpochStored", epoch }),
+  );
 }
