@@ -310,7 +310,7 @@ for (const id of [1, 3]) {
 }
 
 for (const hasResponded of [true, false]) {
-  test(`a failed redial ${hasResponded ? "keeps a connection that has responded meanwhile" : "closes a connection that is still silent"}`, async () => {
+  test(`a redial ${hasResponded ? "is cancelled by a response on the old connection" : "that fails closes a connection that is still silent"}`, async () => {
     const fixture = new ElectionFixture();
     const { transport } = await fixture.start(1);
     const raw = fixture.dial(hostOf(3), 1, ELECTION_PORT);
@@ -321,7 +321,7 @@ for (const hasResponded of [true, false]) {
     await fixture.settle(5);
     transport.redialIfSilent(3);
     await fixture.settle(100);
-    assert.deepEqual(fixture.warnings, ["cannot reach a server for elections"]);
+    assert.deepEqual(fixture.warnings, hasResponded ? [] : ["cannot reach a server for elections"]);
     assert.equal(raw.isClosed, !hasResponded);
   });
 }

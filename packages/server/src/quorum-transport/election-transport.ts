@@ -247,8 +247,11 @@ export class ElectionTransport {
   }
 
   /**
-   * Dials all addresses of a member whose connection is silent. That connection is used until the new one replaces it.
-   * The peer may only be slow or paused, or have nothing to say, so each replacement doubles the silence that the next needs.
+   * Dials all addresses of a member whose connection is silent. Call it only after an earlier request. Connecting takes a
+   * round trip, so on a healthy link the response arrives first, and cancels the dial. Otherwise the greeting makes the
+   * peer close the old connection, and messages in flight are lost.
+   *
+   * The peer may only be paused, or have nothing to say, so each replacement doubles the silence that the next needs.
    */
   redialIfSilent(serverId: number): void {
     const { clock, members, redialAfterMs = DEFAULT_REDIAL_AFTER_MS } = this.#options;
@@ -373,7 +376,7 @@ export class ElectionTransport {
         this.#options.log.warn("cannot reach a server for elections", { serverId: peer.id, problem });
         // With a single address, the failure may only be that of a DNS lookup, and the connection may still work.
         const mayBeDns = usable.every(({ host }) => isHostName(host)) && this.#addressesOf(peer.id).length === 1;
-        if (!mayBeDns && peer.lastReceivedMs < startMs) this.#closeChannel(peer);
+        if (!mayBeDns) this.#closeChannel(peer);
         this.#forgetUnknown(peer);
         this.#options.onDisconnected?.(peer.id);
       },
@@ -536,11 +539,13 @@ export class ElectionTransport {
     const addresses = greeting.addresses.filter(({ host }) => !isWildcardAddress(host));
     const targets = withIp(addresses.length > 0 ? addresses : this.#addressesOf(peer.id), sourceIp);
     // A dial in progress may be waiting for the peer's previous address.
-    if (targets[0]?.ip !== undefined && sourceIp !== peer.dialledSourceIp) {
-      peer.dial?.cancel();
-      peer.dial = null;
-    }
+    if (targets[0]?.ip !== undefined && sourceIp !== peer.dialledSourceIp) this.#cancelDial(peer);
     this.#dial(peer, targets);
+  }
+
+  #cancelDial(peer: Peer): void {
+    peer.dial?.cancel();
+    peer.dial = null;
   }
 
   #closeChannel(peer: Peer): void {
@@ -569,6 +574,8 @@ export class ElectionTransport {
       ...(this.#options.members.has(peer.id) ? {} : { maxMessageBytes: MAX_UNLISTED_MESSAGE_BYTES }),
       onMessage: (payload) => {
         peer.lastReceivedMs = this.#options.clock.monotonicMs();
+        // The connection works, so it needs no replacement. See `redialIfSilent`.
+        this.#cancelDial(peer);
         this.#options.onMessage(peer.id, payload);
       },
       onReady: () => this.#flush(peer),
@@ -589,8 +596,7 @@ export class ElectionTransport {
     }
     before?.close();
     // Cancel any pending dial, because its greeting would make the peer close the connection that was just adopted.
-    peer.dial?.cancel();
-    peer.dial = null;
+    this.#cancelDial(peer);
     const nowMs = this.#options.clock.monotonicMs();
     // A greeting that is still in flight has the same effect. The peer then dials again, without being asked a second time.
     peer.dialsBackUntilMs = Math.min(peer.dialsBackUntilMs, nowMs + DIAL_BACK_WAIT_FACTOR * peer.lastGreetingMs);

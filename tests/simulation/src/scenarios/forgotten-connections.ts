@@ -97,7 +97,31 @@ function failover(title: string, failure: Failure, setup: Setup): Scenario {
   };
 }
 
+/** A response that is merely slow must not cost the connection, and with it the votes in flight. */
+function healthyLinks(delayMs: number): Scenario {
+  return {
+    about: [],
+    title: `the leader hangs, and healthy election connections with a delay of ${delayMs} ms are kept`,
+    async run() {
+      const config = (): string[] => ["tickTime=2000", "fastFailover=true"];
+      const cluster = await SimulatedCluster.open({ config, hostOf: serverAddress });
+      const { leader, followers } = cluster;
+      cluster.sim.network.route = () => ({ delayMs });
+      await cluster.advance(IDLE_MS);
+      leader.machine.freeze();
+      const haveLeader = (): boolean =>
+        followers.some(({ role }) => role === "leader") && followers.every(({ isServing }) => isServing);
+      // The short timeout, and then a poll, an election and a sync.
+      await cluster.until("the others serve", haveLeader, 2500 + 13 * delayMs);
+      leader.machine.thaw();
+      await cluster.until("the old leader has stepped down", () => leader.role !== "leader");
+      await cluster.assertConverges();
+    },
+  };
+}
+
 export const scenarios: readonly Scenario[] = [
+  ...[SLOW_LINK_MS, 2 * SLOW_LINK_MS].map(healthyLinks),
   ...FAILURES.flatMap((failure) =>
     [1, 2, 3].flatMap((leaderId) => [
       failover(`leader ${leaderId} ${failure.what}`, failure, { leaderId, hostOf: serverAddress }),
