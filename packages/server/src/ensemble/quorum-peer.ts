@@ -96,7 +96,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       serverId: membership.id,
       outOfService:
         (this.isStopping ? "the server is stopping" : undefined) ??
-        joinReasons(repair?.explanation, term?.syncDescription) ??
+        joinReasons(repair?.explanation(term?.syncDescription !== undefined), term?.syncDescription) ??
         identity?.exclusion ??
         (server === null ? election?.foreignLeader : undefined) ??
         restriction?.explanation,

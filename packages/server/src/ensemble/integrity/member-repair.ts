@@ -124,8 +124,9 @@ export class MemberRepair {
 
   /**
    * The reason why this member does not serve, without a final period; undefined if no repair or join is in progress.
+   * @param isSyncDescribed whether the caller adds how far the sync is, which may be past the copy
    */
-  get explanation(): string | undefined {
+  explanation(isSyncDescribed: boolean): string | undefined {
     const state = this.#storedState;
     if (this.#pending !== null) {
       const { reason, minLeaderEpoch } = this.#pending;
@@ -135,12 +136,11 @@ export class MemberRepair {
     }
     if (state === null) return undefined;
     if (this.#conflict !== null) return `it is under repair (${state.reason}) and ${this.#conflict}`;
-    const progress = this.#options.hasLeader()
-      ? "is copying the data from the leader"
-      : "is waiting for a leader that a quorum of the other members follows";
-    return state.cause === "join"
-      ? `it is joining an existing cluster and ${progress}`
-      : `it is under repair (${state.reason}) and ${progress}`;
+    const cause = state.cause === "join" ? "it is joining an existing cluster" : `it is under repair (${state.reason})`;
+    if (isSyncDescribed) return cause;
+    return this.#options.hasLeader()
+      ? `${cause} and is copying the data from the leader`
+      : `${cause} and is waiting for a leader that a quorum of the other members follows`;
   }
 
   /**

@@ -168,6 +168,7 @@ for (const [name, lose] of Object.entries(LOST_EPOCHS)) {
   test(`a member that ${name} says for whom and how long it waits after its sync`, async () => {
     const [ensemble, member] = await restart();
     assert.match(outOfService(member), /waiting for server 2 to confirm the leader.* serves in 9[56] s at the latest/);
+    assert.doesNotMatch(outOfService(member), /is copying/);
     await ensemble.run(90_000);
     assert.equal(member.role, null);
     assert.match(await ensemble.fourLetterWord(member, "srvr"), /^Reason: .*server 2 .* serves in [56] s/m);
