@@ -374,9 +374,8 @@ export class ElectionTransport {
       onFail: (problem) => {
         peer.dial = null;
         this.#options.log.warn("cannot reach a server for elections", { serverId: peer.id, problem });
-        // With a single address, the failure may only be that of a DNS lookup, and the connection may still work.
-        const mayBeDns = usable.every(({ host }) => isHostName(host)) && this.#addressesOf(peer.id).length === 1;
-        if (!mayBeDns) this.#closeChannel(peer);
+        // With a single address, the connection still works after a failed DNS lookup, or when a partition heals.
+        if (this.#addressesOf(peer.id).length !== 1) this.#closeChannel(peer);
         this.#forgetUnknown(peer);
         this.#options.onDisconnected?.(peer.id);
       },

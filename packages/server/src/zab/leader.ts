@@ -631,13 +631,14 @@ export class Leader {
 
   /**
    * Followers that disconnect after a pause or a silence have probably elected another leader. The leader therefore does not
-   * give them until the next tick to reconnect, because its clients' writes wait meanwhile.
+   * give them until the next tick to reconnect, because its clients' writes wait meanwhile. With an oracle, only the tick
+   * finds out whether the leader may continue alone.
    */
   #continueConfirmation({ id, round }: { id: number; round: number }): void {
     if (this.#links.pings.isAnswered(round)) {
       this.#confirmation = null;
       this.#outputs.push({ type: "confirmed", id });
-    } else if (this.#nowMs >= this.#reconnectingUntilMs) {
+    } else if (this.#nowMs >= this.#reconnectingUntilMs && this.#options.membership.oracle === null) {
       this.#stepDownWithoutQuorum("this server has paused or was cut off, and too few followers are left for a quorum");
     }
   }

@@ -312,7 +312,7 @@ export class LearnerLinks {
 
   #handlePacket(learner: LearnerLink, packet: BorrowedPacket): void {
     const synced = learner.phase >= LinkPhase.synced;
-    // A learner of 1.0.0-rc.2 sends heartbeats, even if nothing reaches it. They must not extend syncLimit.
+    // An older learner sends heartbeats, even if nothing reaches it. They must not extend syncLimit.
     if (packet.type !== QuorumPacketType.HEARTBEAT) this.#resetTimeout(learner);
     switch (packet.type) {
       case QuorumPacketType.FOLLOWERINFO:

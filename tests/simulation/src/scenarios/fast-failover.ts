@@ -7,6 +7,7 @@ import { QuorumPacketType } from "@vivarium/core/protocol";
 import { ping, type RawClient } from "@vivarium/test-support";
 import type { Edit } from "@vivarium/test-support/mutants";
 import type { ServerNode } from "../ensemble/server-node.ts";
+import type { SimNetwork } from "../environment/sim-network.ts";
 import { QUORUM_PORT } from "./packet-gate.ts";
 import type { Scenario } from "./scenario.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -104,7 +105,7 @@ const ANNOUNCED_MULTIS: readonly Edit[] = [
   { file: LONG_STEPS, from: "config.sslQuorum || config.portUnification", to: "true" },
 ];
 
-/** The learners of 1.0.0-rc.2 do. */
+/** Learners of an earlier version do. */
 const LEARNERS_SEND_HEARTBEATS: Edit = {
   file: LEARNER_FAILOVER,
   from: "this.#heartbeats++;",
@@ -116,6 +117,48 @@ const ADDED_TIMEOUT = {
   file: "ensemble/leader/serving-leader.ts",
   from: "failover === null ? 0 : settings.timeouts.syncTimeoutMs",
 };
+
+/** TCP resends the leader's packets last, because they were lost first, and its backoff doubles. */
+const stallsOfAllLinks = [
+  { stallMs: 2600, leaderLateMs: 600, heartbeatsLateMs: 0 },
+  { stallMs: 3600, leaderLateMs: 100, heartbeatsLateMs: 2800 },
+].map(
+  ({ stallMs, leaderLateMs, heartbeatsLateMs }): Scenario => ({
+    about: [],
+    title: `all links between the servers stall for ${stallMs} ms again and again, and a dead client's session expires`,
+    async run() {
+      const { cluster, leader } = await open(3);
+      const { network } = cluster.sim;
+      const [s1, s2] = cluster.firstThree;
+      const { session, connection } = await cluster.rawSession(s1, null, SESSION_MS);
+      connection.destroy();
+      for (let stalls = 0; stalls < 3; stalls++) {
+        await cluster.advance(3000);
+        cluster.partition(s1, s2);
+        cluster.isolate(leader);
+        await cluster.advance(stallMs);
+        network.heal(s1.machine, s2.machine);
+        network.heal(s2.machine, s1.machine);
+        await cluster.advance(leaderLateMs);
+        network.deliveryFilter = withoutQuorumPacketsFrom(leader);
+        for (const { machine } of [s1, s2]) {
+          network.heal(leader.machine, machine);
+          network.heal(machine, leader.machine);
+        }
+        await cluster.advance(heartbeatsLateMs);
+        cluster.heal();
+      }
+      assert.equal(leader.countEvents("termEnded"), 0);
+      assert.ok(!leader.running.server.tree.sessions.has(session.sessionId), "the session has expired");
+    },
+  }),
+);
+
+/** Returns a delivery filter that holds back what a leader sends on its quorum connections. */
+function withoutQuorumPacketsFrom({ machine }: ServerNode): NonNullable<SimNetwork["deliveryFilter"]> {
+  return ({ remoteAddress, remotePort }, bytes) =>
+    remoteAddress === machine.address && remotePort === QUORUM_PORT ? 0 : bytes.length;
+}
 
 export const scenarios: readonly Scenario[] = [
   {
@@ -190,6 +233,15 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: [],
+    title: "the leader's quorum connections stall, and its election connections work",
+    async run() {
+      const { cluster, leader } = await open(3);
+      cluster.sim.network.deliveryFilter = withoutQuorumPacketsFrom(leader);
+      await cluster.until("the followers leave", () => cluster.followers.length === 0, 3000);
+    },
+  },
+  {
+    about: [],
     title: "the leader's quorum connections stall, and only its own votes can still reach a follower",
     async run() {
       const { cluster, leader } = await open(3);
@@ -197,36 +249,11 @@ export const scenarios: readonly Scenario[] = [
       // The leader's silence begins first, so its own timeout would run out before that of the followers.
       for (const follower of followers) cluster.partitionOneWay(follower, leader);
       await cluster.advance(300);
-      sim.network.deliveryFilter = ({ remoteAddress, remotePort }, bytes) =>
-        remoteAddress === leader.machine.address && remotePort === QUORUM_PORT ? 0 : bytes.length;
+      sim.network.deliveryFilter = withoutQuorumPacketsFrom(leader);
       await cluster.until("a follower leads", () => followers.some(({ role }) => role === "leader"), 3000);
     },
   },
-  {
-    about: [],
-    title: "all links between the servers stall for 2.6 s again and again, and a dead client's session expires",
-    async run() {
-      const { cluster, leader } = await open(3);
-      const { session, connection } = await cluster.rawSession(cluster.firstThree[0], null, SESSION_MS);
-      connection.destroy();
-      const { network } = cluster.sim;
-      const [{ machine: first }, { machine: second }] = cluster.firstThree;
-      for (let stalls = 0; stalls < 3; stalls++) {
-        await cluster.advance(3000);
-        cluster.isolate(leader);
-        network.partition(first, second);
-        network.partition(second, first);
-        await cluster.advance(2600);
-        // TCP waits longest before it resends the leader's packets, because they were lost first.
-        network.heal(first, second);
-        network.heal(second, first);
-        await cluster.advance(600);
-        cluster.heal();
-      }
-      assert.equal(leader.countEvents("termEnded"), 0);
-      assert.ok(!leader.running.server.tree.sessions.has(session.sessionId), "the session has expired");
-    },
-  },
+  ...stallsOfAllLinks,
   {
     about: [],
     title: "the leader hangs, an early election is followed by another, and a partitioned follower notices neither",

@@ -10,7 +10,7 @@ import { SILENT_HEARTBEATS, Silence } from "./silence.ts";
 const REPORT_HEARTBEATS = 4;
 /**
  * For how many heartbeats a voter must have been reachable during the silence before its report counts. After a stall of
- * all links, the reports can arrive before TCP has resent the leader's heartbeats.
+ * all links, the reports can arrive before any packet of the leader.
  */
 const CONTACT_HEARTBEATS = 4;
 
@@ -42,6 +42,8 @@ export class LearnerFailover {
   readonly #reports = new Map<number, number>();
   /** The value of `#heartbeats` when each voter was first heard during the current silence. */
   readonly #contacts = new Map<number, number>();
+  /** Whether the leader was unreachable on the election port too during the current silence, and has responded since. */
+  #hasLeaderReturned = false;
   #heartbeats = 0;
   #hasShortTimeouts = false;
   #timer: Timer | null = null;
@@ -56,9 +58,9 @@ export class LearnerFailover {
     return this.#hasShortTimeouts;
   }
 
-  /** Whether the short timeout applies and has run out. */
+  /** Whether the short timeout applies and has run out, and the silence is not merely TCP's backoff after a stall. */
   get isMasterSilent(): boolean {
-    return this.#isSilentFor(SILENT_HEARTBEATS);
+    return this.#isSilentFor(SILENT_HEARTBEATS) && !this.#hasLeaderReturned;
   }
 
   /** Polls begin early, so that the wait for `CONTACT_HEARTBEATS` usually delays no failover. */
@@ -87,11 +89,16 @@ export class LearnerFailover {
 
   onNotification(from: number, { state, leader, peerEpoch, extension }: Notification): void {
     if (!this.#isPolling) return;
+    const isFirstContact = !this.#contacts.has(from);
     const contactSince = this.#contacts.get(from) ?? this.#heartbeats;
     this.#contacts.set(from, contactSince);
     if (!this.isMasterSilent) return;
     const { leaderId, epoch } = this.#options;
     const hasLeft = state === ServerState.LOOKING || leader !== leaderId || peerEpoch > epoch;
+    if (from === leaderId && isFirstContact && !hasLeft) {
+      this.#hasLeaderReturned = true;
+      return;
+    }
     const isSettled = this.#heartbeats - contactSince >= CONTACT_HEARTBEATS;
     if (hasLeft || (extension?.isLeaderSilent === true && isSettled)) this.#reports.set(from, this.#heartbeats);
     else this.#reports.delete(from);
@@ -105,6 +112,7 @@ export class LearnerFailover {
     this.#heartbeats++;
     this.#silence.onHeartbeat(isExcused(masterId));
     if (!this.#isPolling) {
+      this.#hasLeaderReturned = false;
       this.#contacts.clear();
       return this.#reports.clear();
     }
