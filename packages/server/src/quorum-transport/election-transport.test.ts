@@ -310,7 +310,7 @@ for (const id of [1, 3]) {
 }
 
 for (const hasResponded of [true, false]) {
-  test(`a redial ${hasResponded ? "is cancelled by a response on the old connection" : "that fails closes a connection that is still silent"}`, async () => {
+  test(`a redial ${hasResponded ? "is cancelled by a response on the old connection" : "that fails keeps the old connection, which a partition may only delay"}`, async () => {
     const fixture = new ElectionFixture();
     const { transport } = await fixture.start(1);
     const raw = fixture.dial(hostOf(3), 1, ELECTION_PORT);
@@ -322,7 +322,7 @@ for (const hasResponded of [true, false]) {
     transport.redialIfSilent(3);
     await fixture.settle(100);
     assert.deepEqual(fixture.warnings, hasResponded ? [] : ["cannot reach a server for elections"]);
-    assert.equal(raw.isClosed, !hasResponded);
+    assert.equal(raw.isClosed, false);
   });
 }
 
