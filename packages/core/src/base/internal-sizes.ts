@@ -7,8 +7,6 @@ export interface InternalSizes {
   readonly finalizeWaitMs: number;
   /** The size of a pooled chunk of log entries. */
   readonly entryChunkBytes: number;
-  /** The size of a chunk of queued client requests. */
-  readonly recordChunkBytes: number;
   /** The size of a chunk of requests that a learner forwards to the leader. */
   readonly forwardChunkBytes: number;
   /** The size of one read from a log or snapshot file. */
@@ -41,7 +39,6 @@ export interface InternalSizes {
 const PRODUCTION_SIZES: InternalSizes = {
   finalizeWaitMs: 200,
   entryChunkBytes: 64 << 10,
-  recordChunkBytes: 16 << 10,
   forwardChunkBytes: 64 << 10,
   fileChunkBytes: 1 << 20,
   snapshotSliceBytes: 64 << 10,

@@ -80,6 +80,28 @@ export class FrameBuffer {
     else if (!this.#isCopy) this.#startCopy(0);
   }
 
+  /**
+   * Puts frames that were consumed earlier back in front of the unconsumed bytes, and copies both. The memory of the
+   * current frame stays valid, because it is not returned to the pool.
+   *
+   * @param payloads the frames in their order, without their length prefixes
+   */
+  prepend(payloads: readonly Uint8Array[]): void {
+    const joined = new Uint8Array(payloads.reduce((size, { length }) => size + 4 + length, this.pending));
+    const view = new DataView(joined.buffer);
+    let at = 0;
+    for (const payload of payloads) {
+      view.setInt32(at, payload.length);
+      joined.set(payload, at + 4);
+      at += 4 + payload.length;
+    }
+    joined.set(this.bytes.subarray(this.#read, this.#filled), at);
+    joined.set(this.#rest, joined.length - this.#rest.length);
+    this.#isCopy = false;
+    this.#borrow(joined);
+    this.#isCopy = true;
+  }
+
   /** Discards all received bytes and releases their memory. */
   clear(): void {
     this.#borrow(EMPTY);

@@ -57,6 +57,11 @@ export const Capability = {
    * and on the leader. It counts only together with `cumulativePackets`.
    */
   earlyCommits: 1 << 11,
+  /**
+   * As a learner, the server answers no read on a resumed connection until it has applied the zxid of the reply to
+   * REVALIDATE. That reply may therefore precede the commit of that zxid.
+   */
+  earlyResumptions: 1 << 12,
 } as const;
 
 /** The optional fields. Never reuse a tag. */

@@ -41,8 +41,8 @@ export const QuorumPacketType = {
    */
   PING: 5,
   /**
-   * zxid: -1, or in a reply that of the transaction that records the resumption. data: RevalidateRequest from a learner,
-   * RevalidateReply from the leader.
+   * zxid: -1, or in a reply the transaction that the client's reads must follow, usually the record of the resumption.
+   * data: RevalidateRequest from a learner, RevalidateReply from the leader.
    */
   REVALIDATE: 6,
   /** zxid: 0. No data. */

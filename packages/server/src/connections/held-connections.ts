@@ -1,3 +1,4 @@
+import { isResumption, OpCode, type Txn } from "@vivarium/core/protocol";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { NotKeptReason, ServerStats } from "../metrics/index.ts";
 import type { ClientConnection } from "./client-connection.ts";
@@ -58,7 +59,7 @@ export class HeldConnections {
     for (const connection of connections) {
       const { session } = connection;
       if (typeof term === "string") close(connection, term);
-      else if (session === null || !connection.isIdle) close(connection, "busy");
+      else if (session === null || connection.isBusy) close(connection, "busy");
       else if (connection.hasMoved) close(connection, "session_moved");
       else {
         const holdMs = Math.floor(Math.min(term.holdMs, SESSION_TIMEOUT_SHARE * session.timeoutMs));
@@ -88,6 +89,12 @@ export class HeldConnections {
     }
   }
 
+  /** Closes a held connection whose session has a new transaction, which may be that of a request that it would replay. */
+  closeOnTxn(connection: ClientConnection, txn: Txn): void {
+    if (isResumption(txn)) this.close(connection, "session_moved");
+    else this.close(connection, txn.body.type === OpCode.closeSession ? "session_ended" : "busy");
+  }
+
   closeAll(reason: NotKeptReason): void {
     this.closeIf(() => reason);
   }
@@ -107,7 +114,6 @@ export class HeldConnections {
     for (const [connection, { untilMs }] of this.#groups) {
       // The timer can be late, for example after a pause of this process.
       if (nowMs >= untilMs) this.close(connection, "timeout");
-      else if (connection.hasMoved) this.close(connection, "session_moved");
       else if (connection.isShed) this.close(connection, "closed");
       else if (!adopt(connection)) this.close(connection, "session_ended");
       else {

@@ -2,13 +2,15 @@ import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ClientConnection } from "./client-connection.ts";
 import { PauseReason } from "./read-control.ts";
 
-/** The longest wait for the next leader. A transfer usually takes a tenth of this. */
-const MAX_PARK_MS = 1000;
+/** The longest wait for the next leader in a handover, which usually takes a tenth of this. */
+export const HANDOVER_PARK_MS = 1000;
+/** A parked connection is read up to this much input, so that the server notices if its client gives up. */
+const READ_AHEAD_BYTES = 4 << 10;
 
 /**
- * Parks connections that arrive during a leadership transfer: they stay open but are not read until this server serves
- * clients again. If they were refused, their clients would find the other servers in the same state, back off, and
- * reconnect late.
+ * Parks connections that arrive during a handover or an election: they stay open but get no answer until this server
+ * serves clients again. If they were refused, their clients would find the other servers in the same state, and then
+ * back off or wait at a leader that hangs.
  */
 export class ParkedConnections {
   readonly #clock: Clock;
@@ -23,15 +25,16 @@ export class ParkedConnections {
   }
 
   /** Starts parking new connections, or restarts the wait. */
-  startParking(): void {
+  startParking(forMs: number): void {
     this.#timer?.cancel();
-    this.#timer = this.#clock.setTimer(MAX_PARK_MS, () => this.release(), { background: true });
+    this.#timer = this.#clock.setTimer(forMs, () => this.release(), { background: true });
   }
 
-  /** Parks the connection if parking is active, and returns whether it did. Further input stays in the socket. */
+  /** Parks the connection if parking is active, and returns whether it did. */
   tryPark(connection: ClientConnection): boolean {
     if (this.#timer === null) return false;
-    connection.receiveBuffer.readControl.pause(PauseReason.input);
+    const { frames, readControl } = connection.receiveBuffer;
+    if (frames.pending >= READ_AHEAD_BYTES) readControl.pause(PauseReason.input);
     this.#waiting.add(connection);
     return true;
   }
@@ -44,7 +47,10 @@ export class ParkedConnections {
   release(): void {
     this.#timer?.cancel();
     this.#timer = null;
-    for (const connection of this.#waiting) if (connection.state === "new") this.#resume(connection);
+    for (const connection of this.#waiting) {
+      // A client that has given up may have resumed its session elsewhere. Its ConnectRequest would take the session back.
+      if (connection.state === "new" && !connection.receiveBuffer.hasEnded) this.#resume(connection);
+    }
     this.#waiting.clear();
   }
 }

@@ -1,6 +1,6 @@
 import { Capability } from "@vivarium/core/protocol";
 import type { ServerConfig } from "../config/index.ts";
-import type { ClientListener, EndedTerm } from "../connections/index.ts";
+import { type ClientListener, type EndedTerm, HANDOVER_PARK_MS } from "../connections/index.ts";
 import type { NotKeptReason } from "../metrics/index.ts";
 import type { ZooKeeperServer } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
@@ -43,9 +43,19 @@ export class ConnectionHold {
     );
   }
 
-  /** Ends the service of a term. Connections that are still held from an earlier term keep their deadlines. */
-  onTermEnded(term: Term, end: EndOfTerm): void {
-    this.#options.listener.suspendService("this server has lost its quorum", this.#holdFor(term, end));
+  /**
+   * Ends the service of a term, and makes new connections wait for the next one. Connections that are still held from an
+   * earlier term keep their deadlines.
+   *
+   * @param isEstablished whether the term has served. Attempts that fail do not prolong the wait of new connections.
+   */
+  onTermEnded(term: Term, end: EndOfTerm, isEstablished: boolean): void {
+    const { listener, config } = this.#options;
+    listener.suspendService("this server has lost its quorum", this.#holdFor(term, end));
+    const electionMs = isEstablished ? config.connectionHoldMs : 0;
+    const waitMs = Math.max(electionMs, end.successor === undefined ? 0 : HANDOVER_PARK_MS);
+    if (end.hasTimedOut) listener.stopAwaitingSuccessor();
+    else if (waitMs > 0) listener.awaitSuccessor(waitMs);
   }
 
   #holdFor({ epoch, leaderCapabilities }: Term, end: EndOfTerm): EndedTerm | NotKeptReason {
@@ -65,7 +75,10 @@ export class ConnectionHold {
   onServing(term: Term, server: ZooKeeperServer): void {
     const { listener } = this.#options;
     const { held } = listener;
-    if (listener.service !== server) return held.closeAll("unsupported");
+    if (listener.service !== server) {
+      listener.stopAwaitingSuccessor();
+      return held.closeAll("unsupported");
+    }
     held.closeIf((ended) => refusalOf(ended, term));
     if (held.size === 0) return;
     const sessions = [...held.connections()].flatMap(({ session }) => (session?.isLocal === false ? [session] : []));

@@ -27,6 +27,12 @@ export const ensembleMetrics: readonly MetricDefinition[] = [
     "Client connections that were closed because a term ended.",
     "connectionsNotKept",
   ),
+  counter(
+    "requests_replayed_count",
+    "requests",
+    "Requests that were unanswered when a term ended, and that this server processed again under the next leader.",
+    "requestsReplayed",
+  ),
   counter("looking_count", "elections", "Times this server has entered leader election.", "lookingCount"),
   summary("election_time", "ms", "Duration of leader elections.", "electionTime"),
   summary(

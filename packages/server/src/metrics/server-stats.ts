@@ -138,6 +138,7 @@ export class ServerStats {
   // Ensemble
   /** Client connections that have continued under a new leader. */
   connectionsKept = 0;
+  requestsReplayed = 0;
   /** Client connections that were closed when a term ended, or while they were held. */
   readonly connectionsNotKept = new Map<NotKeptReason, number>();
   /** The number of elections, their duration, and the time during which this server served no clients. */

@@ -2,7 +2,7 @@ import { invariant } from "@vivarium/core/base";
 import { type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
-import { type ClientConnection, PauseReason, type PendingRequest } from "../connections/index.ts";
+import { type ClientConnection, PauseReason, type PendingRequest, releaseFrame } from "../connections/index.ts";
 import type { ServerStats } from "../metrics/index.ts";
 import type { DataTree } from "../tree/index.ts";
 import { AuthThrottle } from "./auth-throttle.ts";
@@ -99,7 +99,7 @@ export class Admission {
     this.#authThrottle = new AuthThrottle({
       bytesPerSecond: limits.authBytesPerSecond,
       clock,
-      wake: (connection) => this.#wake(connection),
+      wake: (connection) => this.wake(connection),
       onDelayed: () => stats.authDelayed++,
     });
     const threshold = limits.largeRequestThresholdBytes;
@@ -119,7 +119,7 @@ export class Admission {
   resumeWrites(): void {
     const stopped = this.#stoppedWriters ?? [];
     this.#stoppedWriters = null;
-    for (const connection of stopped) this.#wake(connection);
+    for (const connection of stopped) this.wake(connection);
   }
 
   /**
@@ -151,7 +151,7 @@ export class Admission {
   }
 
   #waitForGate(connection: ClientConnection): false {
-    this.#host.writeGate.whenOpen(() => this.#wake(connection));
+    this.#host.writeGate.whenOpen(() => this.wake(connection));
     return false;
   }
 
@@ -196,15 +196,16 @@ export class Admission {
   /** Reverses `admit` when a request has been answered. */
   release(connection: ClientConnection, request: PendingRequest): void {
     this.#uncount(connection, request);
+    releaseFrame(request);
     if (request.heavyBytes > 0) this.#freeHeavy(request.heavyBytes);
     const { pending, load } = connection.receiveBuffer;
     if (pending.length > 0) return;
-    if (load.clear()) this.#wake(connection);
+    if (load.clear()) this.wake(connection);
     else if (this.#queue.size > 0 && this.#queue.delete(connection)) this.#ready.add(connection);
   }
 
   /**
-   * Reverses `admit` for a request whose connection has closed. A submitted write counts until `orphanEnded`, so that a
+   * Reverses `admit` for a request that is dropped. A submitted write counts until `orphanEnded`, so that a
    * client cannot bypass the limits by disconnecting.
    */
   abandon(connection: ClientConnection, request: PendingRequest): void {
@@ -238,7 +239,7 @@ export class Admission {
       this.#heavyQueue.delete(connection);
       this.#reserved.set(connection, bytes);
       this.#heavyBytes += bytes;
-      this.#wake(connection);
+      this.wake(connection);
     }
   }
 
@@ -253,7 +254,8 @@ export class Admission {
     if (bytes !== undefined) this.#freeHeavy(bytes);
   }
 
-  #wake(connection: ClientConnection): void {
+  /** Lets a connection that is paused for admission try its next request again, in a later turn. */
+  wake(connection: ClientConnection): void {
     connection.receiveBuffer.readControl.clear(PauseReason.admission);
     this.#host.postpone(connection);
     connection.receiveBuffer.readControl.resumeIfClear();

@@ -13,6 +13,7 @@ export { RequestDispatcher } from "./request-dispatcher.ts";
 export { isWrite } from "./routes.ts";
 export { SessionCloser } from "./session-closer.ts";
 export { SessionEstablisher } from "./session-establisher.ts";
+export { StreamReopener } from "./stream-reopener.ts";
 export type { Read, TrafficHost, TrafficMonitor } from "./traffic-monitor.ts";
 export {
   internalWrite,

@@ -183,7 +183,7 @@ export class LeaderPath implements WritePath {
    */
   sync(connection: ClientConnection, request: PendingRequest): boolean {
     const done = (): void => {
-      if (connection.state === "open") this.#server.dispatcher.synced(connection, request);
+      this.#server.dispatcher.synced(connection, request);
       this.#server.endOfTurn();
     };
     if (this.#replication.sync !== undefined) this.#replication.sync(done);

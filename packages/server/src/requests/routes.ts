@@ -73,6 +73,11 @@ export function mayTakeLong(type: number): boolean {
   return type === OpCode.multiRead || type === OpCode.getEphemerals || type === OpCode.closeSession;
 }
 
+/** Whether a read shows nothing from which a client could conclude that one of its writes has not applied. */
+export function mayPrecedeResumption(type: number): boolean {
+  return type === OpCode.ping || type === OpCode.setWatches || type === OpCode.setWatches2;
+}
+
 export function sendsEvents(type: number): boolean {
   return type === OpCode.setWatches || type === OpCode.setWatches2;
 }

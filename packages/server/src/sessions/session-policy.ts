@@ -46,7 +46,7 @@ export interface SessionPolicy {
  */
 type ResumeResult = Session | "expired" | "unknown";
 
-/** @param zxid that of the transaction which records the resumption, if the leader has logged one */
+/** @param zxid the transaction that the client's reads must follow, if the leader has named one */
 export type ResumeAnswer = (session: ResumeResult, zxid?: Zxid) => void;
 
 export interface Resumption {

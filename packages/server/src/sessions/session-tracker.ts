@@ -22,7 +22,7 @@ export interface SessionTrackerOptions {
    */
   sessionDetector?: DetectorChoice | undefined;
   maxSessionTimeoutMs?: number;
-  /** Logs that a session was resumed, and calls `done` once that is committed. Default: nothing is logged. */
+  /** Logs that a session was resumed, and calls `done` once its client may be answered. Default: nothing is logged. */
   logResumption?: ((sessionId: bigint, done: (zxid: Zxid) => void) => void) | undefined;
 }
 

@@ -4,7 +4,6 @@ import {
   CONFIG_PATH,
   CONTAINER_OWNER,
   ErrorCode,
-  isResumption,
   OpCode,
   type OwnerRules,
   type PathList,
@@ -66,9 +65,7 @@ export interface DataTreeOptions extends OwnerRules {
    * over. Default: a new object.
    */
   peakSize?: { bytes: number } | undefined;
-  /** Called when the record of a session's resumption is applied. */
-  onResumption?: ((sessionId: bigint, zxid: Zxid) => void) | undefined;
-  /** Called after each transaction is applied, including replayed ones. The simulator's checkers use it. */
+  /** Called after each transaction is applied, including replayed ones. */
   onApplied?: ((txn: Txn, tree: DataTree) => void) | undefined;
 }
 
@@ -114,7 +111,6 @@ export class DataTree {
   readonly #znodes: Znodes;
   readonly #peakSize: { bytes: number };
   readonly #whileBusy: DataTreeOptions["whileBusy"];
-  readonly #onResumption: DataTreeOptions["onResumption"];
   readonly #onApplied: DataTreeOptions["onApplied"];
 
   constructor(options: DataTreeOptions) {
@@ -133,7 +129,6 @@ export class DataTree {
       onDigestMismatch?.(zxid, expected, actual);
     };
     this.digests = new DigestHistory(this.nodes, onMismatch, options.acceptedDigest);
-    this.#onResumption = options.onResumption;
     this.#onApplied = options.onApplied;
     this.#peakSize = options.peakSize ?? { bytes: 0 };
     this.#whileBusy = options.whileBusy;
@@ -229,7 +224,6 @@ export class DataTree {
     if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
     // Ignore the digest of an error record, because Apache can attach the digest of an earlier request to it.
     if (this.digestEnabled) this.digests.applied(header.zxid, txn.body.type === OpCode.error ? null : txn.digest);
-    if (isResumption(txn)) this.#onResumption?.(header.clientId, header.zxid);
     if (this.resultRecorder !== null) this.resultRecorder.record(txn, result);
     if (this.#isExactPending) this.markExact();
     if (this.writeMonitor !== null) this.writeMonitor.applied(txn.body);

@@ -63,6 +63,8 @@ export type LeaderInput =
    * `confirm`. Until a quorum has answered it, the leader steps down as soon as too few followers are connected.
    */
   | { readonly type: "confirm"; readonly id: number }
+  /** Asks whether this server still leads, without waiting for any disk. Unlike `confirm`, it never ends the term. */
+  | { readonly type: "checkQuorum" }
   /** Response to `drain`. */
   | { readonly type: "drained" }
   /** A client's sync request. `link` is null for the leader's own clients. `id` is returned in `synced`. */
@@ -84,6 +86,8 @@ export type LeaderOutput =
   | { readonly type: "drain"; readonly forMs: number }
   /** Response to `confirm`. */
   | { readonly type: "confirmed"; readonly id: number }
+  /** Response to the oldest `checkQuorum`: a quorum has answered a PING that was sent after it. */
+  | { readonly type: "quorumChecked" }
   /** The sync request of one of the leader's own clients is complete. */
   | { readonly type: "synced"; readonly id: number }
   /**

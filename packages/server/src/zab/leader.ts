@@ -21,9 +21,8 @@ import type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
 import { LeadershipTransfer } from "./leadership-transfer.ts";
 import { LinkPhase } from "./learner-link.ts";
 import { type ConnectedLearners, LearnerLinks } from "./learner-links.ts";
-import type { Link } from "./link-io.ts";
 import { OwnLog } from "./own-log.ts";
-import { PendingSyncs } from "./pending-syncs.ts";
+import { type PendingSync, PendingSyncs } from "./pending-syncs.ts";
 import { Proposals } from "./proposals.ts";
 import { quorumVerifier } from "./quorum-verifier.ts";
 import type { RequestedMembership } from "./reconfiguration.ts";
@@ -81,6 +80,8 @@ export class Leader {
   readonly #links: LearnerLinks;
   readonly #proposals: Proposals;
   readonly #syncs: PendingSyncs;
+  /** The `checkQuorum` inputs. Each is like a sync that waits for no proposal, so it must not wait behind the syncs. */
+  readonly #quorumChecks: PendingSyncs;
   readonly #succession: Succession;
   readonly #ownLog: OwnLog;
   #phase: LeaderPhase = LeaderPhase.discovery;
@@ -132,6 +133,7 @@ export class Leader {
     });
     this.#links = new LearnerLinks(options, this.#proposals, this.#admission);
     this.#syncs = new PendingSyncs(this.#links.pings);
+    this.#quorumChecks = new PendingSyncs(this.#links.pings);
     this.#succession = new Succession(options, this.#links, this.#proposals);
     this.#ownLog = new OwnLog(options.syncLimit * options.tickTimeMs);
     committedLog.keepAfter = lastZxid;
@@ -303,7 +305,9 @@ export class Leader {
         this.#holdsCommits = input.isHeld;
         return this.#commit();
       case "sync":
-        return this.#sync(input.link, input.id);
+        return this.#sync(this.#syncs, { zxid: this.#lastProposed, link: input.link, id: input.id });
+      case "checkQuorum":
+        return this.#sync(this.#quorumChecks, { zxid: -1, link: null, id: 0 });
       case "transfer":
         return this.#shutDown(input.timeoutMs);
       case "confirm":
@@ -562,22 +566,23 @@ export class Leader {
     this.#phaseDeadlineMs = this.#nowMs;
   }
 
-  #sync(link: Link | null, id: number): void {
+  #sync(queue: PendingSyncs, sync: Omit<PendingSync, "round">): void {
     if (this.#phase === LeaderPhase.leaving || this.#transfer !== null) return;
     // This leader may have been deposed without knowing it, so a quorum must confirm it before it answers.
-    const round = this.#links.pings.round + 1;
-    this.#syncs.push({ zxid: this.#lastProposed, round, link, id });
+    queue.push({ ...sync, round: this.#links.pings.round + 1 });
     this.#completeSyncs(this.#proposals.first);
   }
 
   /**
-   * Responds to the clients' sync requests that are complete, and starts a PING round if a request needs one.
+   * Responds to the sync requests and quorum checks that are complete, and starts a PING round if a request needs one.
    *
    * @param outstanding the first zxid that is not committed
    */
   #completeSyncs(outstanding: Zxid): void {
     if (this.#syncs.needsRound()) this.#links.ping(this.#lastProposed);
+    if (this.#quorumChecks.needsRound()) this.#links.ping(this.#lastProposed);
     this.#answerSyncs(outstanding, false);
+    while (this.#quorumChecks.next(outstanding, false) !== undefined) this.#outputs.push({ type: "quorumChecked" });
   }
 
   /** @param isAcknowledged whether a quorum has acknowledged the proposal `outstanding` */

@@ -599,7 +599,8 @@ export class LearnerLinks {
   #revalidate(learner: LearnerLink, packet: BorrowedPacket): void {
     const { sessionId, timeOut } = packetData(RevalidateRequest, packet);
     const { link, serverId } = learner;
-    this.#outbox.push({ type: "revalidate", link, serverId, sessionId, timeOut });
+    const acceptsEarlyReply = hasCapability(learner.extension, Capability.earlyResumptions);
+    this.#outbox.push({ type: "revalidate", link, serverId, sessionId, timeOut, acceptsEarlyReply });
   }
 }
 

@@ -116,6 +116,8 @@ export type LinkOutput =
   | { readonly type: "touch"; readonly link: Link; readonly serverId: number; readonly data: BorrowedBytes | null }
   | {
       readonly type: "revalidate";
+      /** Whether the learner has `Capability.earlyResumptions`. */
+      readonly acceptsEarlyReply: boolean;
       readonly link: Link;
       readonly serverId: number;
       readonly sessionId: bigint;

@@ -29,7 +29,6 @@ const SIZES: Readonly<Record<Exclude<keyof InternalSizes, OtherSize>, readonly n
   // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
   // use-after-free.
   entryChunkBytes: [128, 512, 4096],
-  recordChunkBytes: [512, 2048],
   forwardChunkBytes: [64, 1024],
   fileChunkBytes: [509, 4096],
   snapshotSliceBytes: [100, 1000],

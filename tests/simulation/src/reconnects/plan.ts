@@ -60,7 +60,7 @@ const LONG_SESSION_MS = 60_000;
 const SHORT_SESSION_MS = 300;
 
 /** Buffers of these sizes are reused within a run, and are cheap to allocate at each start of a server. */
-const SMALL_CHUNKS = { entryChunkBytes: 4096, recordChunkBytes: 2048, forwardChunkBytes: 1024, fileChunkBytes: 4096 };
+const SMALL_CHUNKS = { entryChunkBytes: 4096, forwardChunkBytes: 1024, fileChunkBytes: 4096 };
 
 export function drawPlan(rng: Rng, voters: number): Plan {
   const isEnsemble = voters > 1;

@@ -289,6 +289,8 @@ export class LeaderTerm implements Term {
         return this.server?.prepareHandover(output.forMs, () => this.#driver.input({ type: "drained" }));
       case "confirmed":
         return this.#failover?.check.onConfirmed(output.id);
+      case "quorumChecked":
+        return this.#serving?.quorumChecked();
       case "synced":
         return this.#serving?.completeSync(output.id);
       case "send":

@@ -1,64 +1,90 @@
-import { Fifo } from "@vivarium/core/base";
+import { Fifo, unreachable } from "@vivarium/core/base";
 import { ErrorCode, OpCode, RESUMPTION_CXID, type Zxid } from "@vivarium/core/protocol";
 import { internalWrite, type LeaderPath } from "../../requests/index.ts";
 
 const EMPTY = new Uint8Array(0);
 
 export interface ResumptionLogOptions {
-  readonly path: Pick<LeaderPath, "prepareError" | "propose">;
+  readonly path: Pick<LeaderPath, "prepareError" | "propose" | "proposedZxid">;
   /** False with `connectionHoldMs=0`. */
   readonly isLogged: boolean;
   /** The last proposal that a follower may have committed early and that the leader has not applied, or -1. */
   lastEarlyCommit(): Zxid;
   /** Gives a session its whole timeout from now on. */
   keepAlive(sessionId: bigint): void;
+  /** Whether the session exists and is not closing. */
+  isLive(sessionId: bigint): boolean;
+  /** Starts a PING round. `quorumChecked` is called once for each call, in the same order. */
+  checkQuorum(): void;
 }
 
-interface WaitingAnswer {
+/** @param zxid the transaction that the client's reads must follow, or -1 */
+type Answer = (zxid: Zxid) => void;
+
+interface Resumption {
+  /** Undefined if the session is unknown. */
   readonly sessionId?: bigint;
-  /** The transaction that must be applied first, or -1. */
-  readonly zxid: Zxid;
-  answer(): void;
+  /** The record, or -1. */
+  readonly recordZxid: Zxid;
+  /** The transaction that must be applied before a late answer, or -1. */
+  readonly awaitedZxid: Zxid;
+  /** Null once it has been called. */
+  answer: Answer | null;
 }
 
 /**
- * Logs each resumption of a session as a transaction that changes nothing. From it, every member learns that the session's
- * older connection must not continue under a later leader. See docs/internals/held-connections.md.
+ * Logs each resumption of a session as a transaction that changes nothing. From this record, every member learns that the
+ * session's older connection must not continue under a later leader. See docs/internals/held-connections.md.
  *
- * Even if nothing is logged, the answer waits for the proposals that the client may have seen on a follower that
+ *   early answer:  a quorum has answered a PING. The client's server delays reads until it has applied the record.
+ *   late answer:   the leader has applied the record.
+ *
+ * Even if nothing is logged, the client's reads must follow the proposals that it may have seen on a follower that
  * committed them early.
  */
 export class ResumptionLog {
   readonly #options: ResumptionLogOptions;
-  /** In the order of their requests. */
-  readonly #waiting = new Fifo<WaitingAnswer>();
+  /** The resumptions whose `awaitedZxid` is not applied, in the order of their requests. */
+  readonly #waiting = new Fifo<Resumption>();
+  /** Those that wait for a quorum check, each with the last proposal at the time of its request. */
+  readonly #unchecked = new Fifo<{ resumption: Resumption; sessionId: bigint; proposedZxid: Zxid }>();
 
   constructor(options: ResumptionLogOptions) {
     this.#options = options;
   }
 
-  /** Proposes the record, and calls `answer` with its zxid once it is applied. If nothing is logged, that zxid is -1. */
-  log(sessionId: bigint, answer: (zxid: Zxid) => void): void {
-    const { path, isLogged } = this.#options;
-    if (!isLogged) return this.#enqueue({ sessionId, zxid: this.#options.lastEarlyCommit(), answer: () => answer(-1) });
+  /** Proposes the record, and calls `answer` once. It does so early only if the session is live at that time. */
+  log(sessionId: bigint, { acceptsEarlyReply }: { acceptsEarlyReply: boolean }, answer: Answer): void {
+    const { path, isLogged, lastEarlyCommit, checkQuorum } = this.#options;
     const write = { ...internalWrite(sessionId, OpCode.error, EMPTY), cxid: RESUMPTION_CXID };
-    const prepared = path.prepareError(write, ErrorCode.SESSIONMOVED);
-    const { zxid } = prepared.txn.header;
-    this.#enqueue({ sessionId, zxid, answer: () => answer(zxid) });
-    path.propose(prepared, null, null);
+    const record = isLogged ? path.prepareError(write, ErrorCode.SESSIONMOVED) : null;
+    const recordZxid = record?.txn.header.zxid ?? -1;
+    const resumption = { sessionId, recordZxid, awaitedZxid: isLogged ? recordZxid : lastEarlyCommit(), answer };
+    this.#enqueue(resumption);
+    if (record !== null) path.propose(record, null, null);
+    if (!acceptsEarlyReply || resumption.awaitedZxid === -1) return;
+    this.#unchecked.push({ resumption, sessionId, proposedZxid: path.proposedZxid });
+    checkQuorum();
   }
 
   /** Calls `answer` after all earlier ones. An Apache observer master needs its replies in the order of its requests. */
-  inOrder(answer: () => void): void {
-    this.#enqueue({ zxid: -1, answer });
+  inOrder(answer: Answer): void {
+    this.#enqueue({ recordZxid: -1, awaitedZxid: -1, answer });
   }
 
-  #enqueue(waiting: WaitingAnswer): void {
-    if (waiting.zxid === -1 && this.#waiting.length === 0) waiting.answer();
-    else this.#waiting.push(waiting);
+  #enqueue(resumption: Resumption): void {
+    if (resumption.awaitedZxid === -1 && this.#waiting.length === 0) answerOnce(resumption, -1);
+    else this.#waiting.push(resumption);
   }
 
-  /** Keeps the sessions from expiring whose clients wait for an answer, because they cannot ping. */
+  quorumChecked(): void {
+    const { resumption, sessionId, proposedZxid } =
+      this.#unchecked.shift() ?? unreachable("a check has been requested");
+    // "Expired" waits for the commit of the record. The closeSession can be lost, and the old connection must not continue then.
+    if (this.#options.isLive(sessionId)) answerOnce(resumption, proposedZxid);
+  }
+
+  /** Keeps the sessions from expiring whose clients cannot ping, or whose pings may wait behind their reads. */
   keepWaitingAlive(): void {
     for (const { sessionId } of this.#waiting.toArray())
       if (sessionId !== undefined) this.#options.keepAlive(sessionId);
@@ -66,11 +92,17 @@ export class ResumptionLog {
 
   /** Called when the tree has applied all transactions up to `zxid`. */
   applied(zxid: Zxid): void {
-    for (let next = this.#waiting.peek(); next !== undefined && next.zxid <= zxid; next = this.#waiting.peek()) {
+    for (let next = this.#waiting.peek(); next !== undefined && next.awaitedZxid <= zxid; next = this.#waiting.peek()) {
       this.#waiting.shift();
-      // A client counts its timeout from the ConnectResponse.
+      // A client counts its timeout from the ConnectResponse, which may only follow now.
       if (next.sessionId !== undefined) this.#options.keepAlive(next.sessionId);
-      next.answer();
+      answerOnce(next, next.recordZxid);
     }
   }
+}
+
+function answerOnce(resumption: Resumption, zxid: Zxid): void {
+  const { answer } = resumption;
+  resumption.answer = null;
+  answer?.(zxid);
 }

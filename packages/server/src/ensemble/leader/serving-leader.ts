@@ -120,7 +120,7 @@ export class ServingLeader {
       ...config,
       ids: servers.sessionIds,
       listening: options.listener.listening,
-      logResumption: (id, done) => this.#resumptions.log(id, done),
+      logResumption: (id, done) => this.#resumptions.log(id, { acceptsEarlyReply: true }, done),
     });
     this.#sessions = sessions;
     this.#reportedSessions = new ReportedSessions({
@@ -141,6 +141,8 @@ export class ServingLeader {
       isLogged: config.connectionHoldMs > 0,
       lastEarlyCommit: () => (storage.lastFlushed > server.lastProcessedZxid ? storage.lastFlushed : -1),
       keepAlive: (id) => this.#keepAlive(id),
+      isLive: (id) => sessions.get(id)?.closing === false,
+      checkQuorum: () => driver.input({ type: "checkQuorum" }),
     });
     server.committer.onBatchApplied = (zxid) => {
       driver.inputFirst({ type: "applied", zxid });
@@ -377,7 +379,8 @@ export class ServingLeader {
     for (const touch of readSessionTouches(data)) {
       this.#touchSession(link, touch, nowMs);
       // A large closeSession may not be proposed yet, so the sync would not cover it. This record ends the hold instead.
-      if (this.#sessions.get(touch.sessionId)?.closing) this.#resumptions.log(touch.sessionId, () => {});
+      if (this.#sessions.get(touch.sessionId)?.closing)
+        this.#resumptions.log(touch.sessionId, { acceptsEarlyReply: false }, () => {});
     }
   }
 
@@ -397,16 +400,21 @@ export class ServingLeader {
     this.#reportedSessions.recordActiveSession(link, { id, timeoutMs: maxSilenceMs }, nowMs);
   }
 
-  #revalidate({ link, sessionId, timeOut }: { link: Link; sessionId: bigint; timeOut: number }): void {
+  #revalidate({ link, sessionId, timeOut, acceptsEarlyReply }: LeaderOutput & { type: "revalidate" }): void {
     this.#options.stats.revalidationsReceived++;
     const owner = this.#streams.get(link);
     const session = this.#sessions.claim({ id: sessionId, timeoutMs: timeOut, nowMs: this.#nowMs, owner });
     if (session !== null) this.#recordSessionActivity(link, session, this.#nowMs);
     // The session is checked again, because a reply that calls it valid must not follow the commit of its end.
-    const reply = (zxid: Zxid = -1): void =>
+    const reply = (zxid: Zxid): void =>
       this.#driver.input({ type: "revalidated", link, sessionId, valid: session?.closing === false, zxid });
-    if (this.#sessions.get(sessionId) === undefined) this.#resumptions.inOrder(() => reply());
-    else this.#resumptions.log(sessionId, reply);
+    if (this.#sessions.get(sessionId) !== undefined) this.#resumptions.log(sessionId, { acceptsEarlyReply }, reply);
+    else if (acceptsEarlyReply) reply(-1);
+    else this.#resumptions.inOrder(reply);
+  }
+
+  quorumChecked(): void {
+    this.#resumptions.quorumChecked();
   }
 
   #sync(done: () => void): void {

@@ -102,7 +102,7 @@ export class LearnerPath implements WritePath {
   sync(connection: ClientConnection, request: PendingRequest): boolean {
     const header = { sessionId: connection.sessionId, cxid: request.xid, type: OpCode.sync };
     this.#sync(encode(ForwardedRequestHeader, header), connection.authInfo, () => {
-      if (connection.state === "open") this.#server.dispatcher.synced(connection, request);
+      this.#server.dispatcher.synced(connection, request);
       this.#server.endOfTurn();
     });
     return true;

@@ -16,7 +16,7 @@ export interface LearnerSessionsOptions {
   whenApplied(action: () => void): void;
 }
 
-/** The leader's reply to REVALIDATE. `zxid` is that of the transaction which records the resumption, or -1. */
+/** The leader's reply to REVALIDATE. `zxid` is the transaction that the client's reads must follow, or -1. */
 export interface Revalidation {
   readonly sessionId: bigint;
   readonly valid: boolean;

@@ -1,3 +1,4 @@
+import { Fifo } from "@vivarium/core/base";
 import { type BorrowedBytes, BorrowedReader, copyOf, ProtocolError } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
@@ -5,6 +6,7 @@ import {
   OpCode,
   readSessionTouches,
   sessionHex,
+  type Zxid,
 } from "@vivarium/core/protocol";
 import { type QuorumListener, SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
 import type { ObserverLink } from "../../service/index.ts";
@@ -22,7 +24,7 @@ import { MachineDriver } from "../machine-driver.ts";
 import { machineOptions } from "../term/machine-epochs.ts";
 import type { TermOptions } from "../term/term.ts";
 import type { Forwarding } from "./learner-path.ts";
-import type { LearnerSessions } from "./learner-sessions.ts";
+import type { LearnerSessions, Revalidation } from "./learner-sessions.ts";
 
 export interface ObserverPortOptions
   extends LearnerStreamsOptions,
@@ -64,6 +66,10 @@ export class ObserverPort {
   /** The listener, state machine and connections that serve the observers; null until the port is open. */
   #service: Service | null = null;
   #isEnded = false;
+  /** The last commit that was passed to the observers in this term, or -1. */
+  #relayedZxid: Zxid = -1;
+  /** The early replies to REVALIDATE for observers that would not delay their clients' reads, in the order of their zxids. */
+  readonly #earlyReplies = new Fifo<Revalidation & { readonly link: Link }>();
 
   constructor(options: ObserverPortOptions) {
     this.#options = options;
@@ -142,6 +148,15 @@ export class ObserverPort {
     const leaderChange = designatedLeader === undefined ? {} : { designatedLeader };
     this.#service?.driver.input({ type: "committed", zxid, entry, ...leaderChange });
     this.#service?.streams.committed();
+    this.#relayedZxid = zxid;
+    for (
+      let next = this.#earlyReplies.peek();
+      next !== undefined && next.zxid <= zxid;
+      next = this.#earlyReplies.peek()
+    ) {
+      this.#earlyReplies.shift();
+      this.#respond({ ...next, type: "revalidated" });
+    }
   }
 
   /**
@@ -186,12 +201,14 @@ export class ObserverPort {
       case "touch":
         return this.#closeIfMalformed(output.link, () => this.#touch(output.link, output.data));
       case "revalidate": {
-        const { link, sessionId, timeOut } = output;
+        const { link, sessionId, timeOut, acceptsEarlyReply } = output;
         this.#service?.reportedSessions.recordActiveSession(link, { id: sessionId, timeoutMs: timeOut }, this.#nowMs);
         // Like the answer to a sync, the reply must not wait for this server's tree. It could follow the session's end.
-        return sessions.revalidate(sessionId, timeOut, (reply) =>
-          this.#respond({ ...reply, type: "revalidated", link }),
-        );
+        return sessions.revalidate(sessionId, timeOut, (reply) => {
+          if (acceptsEarlyReply || reply.zxid <= this.#relayedZxid)
+            this.#respond({ ...reply, type: "revalidated", link });
+          else this.#earlyReplies.push({ ...reply, link });
+        });
       }
       case "sendSnapshot":
         // The snapshot must contain every transaction that has been passed to the observers.

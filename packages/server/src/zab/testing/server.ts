@@ -385,6 +385,7 @@ export class TestServer {
       case "stepDown":
         return this.#stepDown({ ...output, reload: false });
       case "confirmed":
+      case "quorumChecked":
       case "drain":
       case "synced":
       case "clusterIdConfirmed":

@@ -246,6 +246,7 @@ function parseInput(kind: string, tokens: readonly string[]): Input {
       return { type, timeoutMs: Number(first) };
     case "start":
     case "busy":
+    case "checkQuorum":
     case "oracle":
     case "alive":
     case "tick":
