@@ -36,6 +36,7 @@
  * @check observer-streams -DOBSERVER_MASTER -DSTREAMS
  * @check expiry -DEXPIRY
  * @witness replayIsAcknowledged -DSTREAMS
+ * @rule -DWITHOUT_QUORUM_COMMIT violates notLost in "a follower loses power before a proposal is on its disk"
  * @rule -DWITHOUT_CLOSE_ON_TRANSACTION violates atMostOnce in "a transaction of the session does not end the hold"
  * @rule -DWITHOUT_SAME_TREE violates atMostOnce in "a write that a snapshot contains is replayed"
  * @rule -DWITHOUT_CATCH_UP violates atMostOnce in "a connection continues before its member has the leader's history"
@@ -416,8 +417,14 @@ inline onOwnTransaction(c, txn) {
   fi
 }
 
+#ifdef WITHOUT_QUORUM_COMMIT
+#define APPLICABLE last
+#else
+#define APPLICABLE committed
+#endif
+
 /* A serving member gets only the commits of its own leader. */
-#define mayApply(c) (isLive(c) && members[connections[c].member].applied < committed && \
+#define mayApply(c) (isLive(c) && members[connections[c].member].applied < APPLICABLE && \
   (connections[c].state == held || history[members[connections[c].member].applied + 1].epoch <= members[connections[c].member].epoch))
 
 inline apply(c) {

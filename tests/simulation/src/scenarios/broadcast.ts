@@ -78,14 +78,14 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "reads do not wait for their session's own writes",
         file: "requests/request-dispatcher.ts",
-        from: 'const isImmediate = route === "read" && type !== OpCode.sync && connection.receiveBuffer.pending.length === 0;',
-        to: 'const isImmediate = route === "read" && type !== OpCode.sync;',
+        from: "type !== OpCode.sync && receiveBuffer.pending.length === 0",
+        to: "type !== OpCode.sync",
         fails: /replies arrive in request order/,
       },
       {
         bug: "writes do not wait for a sync before them",
         file: "requests/request-dispatcher.ts",
-        from: "isExecutedWrite && connection.receiveBuffer.syncs === 0",
+        from: "isExecutedWrite && receiveBuffer.syncs === 0",
         to: "isExecutedWrite",
         // The leader would hide the bug, because it answers a sync before it commits a later write.
         also: [{ file: "zab/leader.ts", from: "this.#answerSyncs(zxid, true);", to: "" }],

@@ -140,7 +140,7 @@ const REMOVALS = {
   acksEndWithLink: [{ file: "zab/learner-links.ts", from: "this.#proposals.forget(learner.serverId);", to: "" }],
   /** The leader checks its quorum before it answers a sync request. */
   syncAsksQuorum: [
-    { file: "zab/leader.ts", from: "const round = this.#links.pings.round + 1;", to: "const round = 0;" },
+    { file: "zab/leader.ts", from: "...sync, round: this.#links.pings.round + 1", to: "...sync, round: 0" },
   ],
   /** A learner discards a received snapshot from memory if it was not stored. */
   discardUnstoredSnapshot: [{ file: LEARNER, from: "const reload = this.#memoryOnly ||", to: "const reload =" }],
