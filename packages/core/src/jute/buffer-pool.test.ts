@@ -111,3 +111,24 @@ test("a growing writer acquires buffers from the pool and releases the ones it o
   assert.notEqual(second.buffer, first.buffer);
   assert.equal(pool.bytes, pooledBytes, "every buffer but the last must come from the pool");
 });
+
+test("prepended frames precede the unconsumed bytes, however those arrived, and the current frame stays valid", () => {
+  const stream = Uint8Array.of(0, 0, 0, 2, 1, 1, 0, 0, 0, 3, 2, 2, 2, 0, 0, 0, 1, 3);
+  for (let split = 0; split <= 6; split++) {
+    for (let arrived = 6; arrived <= stream.length; arrived++) {
+      const pool = new BufferPool(1 << 20, undefined, 16);
+      const frames = new FrameBuffer(64, undefined, pool);
+      frames.append(stream.slice(0, split));
+      frames.keep();
+      frames.append(stream.slice(split, arrived));
+      assert.ok(frames.next());
+      const idleBytes = pool.bytes;
+      frames.prepend([Uint8Array.of(9), frames.bytes.subarray(frames.start, frames.end)]);
+      assert.equal(pool.bytes, idleBytes);
+      frames.append(stream.slice(arrived));
+      const payloads: number[][] = [];
+      while (frames.next()) payloads.push([...frames.bytes.subarray(frames.start, frames.end)]);
+      assert.deepEqual(payloads, [[9], [1, 1], [2, 2, 2], [3]]);
+    }
+  }
+});

@@ -100,6 +100,26 @@ test("the events of a held connection count towards the memory budget until it i
   await ensemble.end();
 });
 
+test("the requests that a held connection will replay count towards the memory budget", async () => {
+  const { ensemble, leader, first, second, client } = await start({ settings: { fastFailover: true } });
+  const { memoryBudget } = first.peer.server.listener;
+  const usedBytes = memoryBudget.usedBytesOf("clients");
+  const data = "x".repeat(100_000);
+  const charged = (): number => Math.round((memoryBudget.usedBytesOf("clients") - usedBytes) / data.length);
+  await ensemble.run(1000);
+  ensemble.isolate(leader);
+  client.sendBatch(...Array(5).fill(setData("/", data)));
+  await ensemble.settle();
+  assert.equal(charged(), 5);
+  await ensemble.until("the term ends", () => first.role === null);
+  await second.kill();
+  assert.deepEqual([client.isClosed, charged()], [false, 5]);
+  await ensemble.until("the connection is closed", () => client.isClosed);
+  await ensemble.settle();
+  assert.equal(memoryBudget.usedBytesOf("clients"), 0);
+  await ensemble.end();
+});
+
 for (const { name, budgetBytes, limitMib } of [
   { name: "the output limit", budgetBytes: Number.POSITIVE_INFINITY, limitMib: 64 },
   { name: "the memory budget", budgetBytes: 8 * MIB, limitMib: 8 },

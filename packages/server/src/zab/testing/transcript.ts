@@ -319,6 +319,7 @@ function membershipTokens({ type, data }: QuorumPacket): string[] {
  *   tick 500                                     sets the time; likewise `busy 500`
  *   transfer 50                                  starts a leadership transfer with this timeout
  *   confirm 1                                    the leader has paused, and asks a quorum whether it still leads
+ *   checkQuorum                                  the same question, for the early answer to a resumption
  *   syncProgress 7 500                           500 more bytes of the sync; the minimum rate is 1 per millisecond
  *   committedLog                                 prints the committed log
  *   leader … voters=1,2 oracle=no                the oracle does not permit this voter to continue alone
