@@ -3,9 +3,9 @@ version: "0.2"
 language: en,en-GB
 useGitignore: true
 files:
-  - "**/*.{ts,tsx,mjs,js,java,py,go,c,sh,css,html,yaml,yml,tpl}"
+  - "**/*.{ts,tsx,mjs,js,java,py,go,c,h,pml,sh,css,html,yaml,yml,tpl}"
   - "*.md"
-  - "docs/**/*.md"
+  - "{docs,specs}/**/*.md"
   - "{packages,tests}/*/README.md"
 ignorePaths:
   - "**/testdata/**"

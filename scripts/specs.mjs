@@ -1,5 +1,5 @@
 // `npm run specs`: checks the models in specs/ with Spin. See specs/README.md.
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
@@ -36,7 +36,9 @@ Checks the models in specs/ exhaustively. Needs spin and gcc, and installs them 
 async function verify({ file, names }, { flags, enabled, expected }, directory) {
   const options = { cwd: directory, timeoutMs: TIMEOUT_MS };
   const macros = [...flags, ...names.map((name) => `-DCHECK_${name}=${Number(enabled.includes(name))}`)];
-  await must("cp", ["-R", `${SPECS}/.`, directory]);
+  // A breadth-first search does not support hidden variables, so they become part of the state.
+  if (values.shortest) macros.push("-Dhidden=");
+  cpSync(SPECS, directory, { recursive: true });
   await must("spin", [...macros, "-a", file], options);
   // A search that stops at its first finding takes less time than the optimizer.
   const optimization = expected === undefined ? "-O1" : "-O0";
@@ -46,7 +48,8 @@ async function verify({ file, names }, { flags, enabled, expected }, directory) 
   const { stdout, stderr, timedOut } = await run(join(directory, "pan"), ["-E", "-n", `-m${DEPTH_LIMIT}`], options);
   const report = timedOut ? `timeout after ${TIMEOUT_MS} ms` : stdout + stderr;
   if (!existsSync(join(directory, `${file}.trail`))) return { report, trace: "" };
-  return { report, trace: (await run("spin", [...macros, "-t", "-T", "-B", file], options)).stdout };
+  const replay = await run("spin", [...macros, "-t", "-T", "-B", file], options);
+  return { report, trace: replay.stdout.replaceAll(/^spin: .*\n/gm, "") };
 }
 
 const searches = readModels().flatMap((model) => model.runs.map((search) => ({ model, search })));
@@ -68,7 +71,7 @@ for (const { model, search } of searches) {
   const numberBefore = (label) => Number(new RegExp(String.raw`([\d.e+]+)\s+${label}`).exec(report)?.[1] ?? 0);
   const columns = [
     problem === undefined ? "ok  " : "FAIL",
-    search.title.padEnd(52),
+    search.title.padEnd(60),
     `${numberBefore("states, stored").toLocaleString("en-US")} states`.padStart(18),
     `${numberBefore("total actual memory").toFixed(0)} MB`.padStart(8),
     `${((performance.now() - startMs) / 1000).toFixed(1)} s`.padStart(8),

@@ -60,6 +60,7 @@ const entries = [
   { name: "rehearsal", ...inBothTiers("npm run release:rehearse") },
   { name: "packages", nightly: ["npm run packages -- --all"] },
   { name: "nextjs", nightly: ["npm run test:nextjs"] },
+  { name: "specs", ...inBothTiers("npm run specs") },
   { name: "detectors", ...inBothTiers("npm run detectors -- --check") },
   {
     name: "integration",

@@ -9,7 +9,6 @@ import { root } from "../setup.mjs";
  * @property {string[]} flags The `-D` flags of the configuration.
  * @property {string[]} enabled The properties or the witness at which the search stops.
  * @property {string} [expected] What the search must find. Without it, the search must be complete and find nothing.
- * @property {string} [scenario] The text that identifies the counterexample's scenario on the real code.
  *
  * @typedef {object} Model
  * @property {string} file
@@ -48,7 +47,7 @@ export function parseModel(file, source, scenarios) {
     const kind = line.slice(1).split(" ")[0];
     const fields = FORMS[kind]?.exec(line)?.groups ?? fail(`cannot parse "${line}"`);
     const { name, property, scenario } = fields;
-    const title = `${basename(file, ".pml")} ${kind} ${name}`;
+    const title = [basename(file, ".pml"), kind, name, property].join(" ").trim();
     const flags = [...(kind === "rule" ? [`-D${name}`] : []), ...fields.flags.split(" ").slice(1)];
     for (const [macro] of flags.map((flag) => flag.slice(2).split("=")))
       if (!new RegExp(String.raw`\b${macro}\b`).test(code)) fail(`the model does not use ${macro}`);
@@ -59,7 +58,7 @@ export function parseModel(file, source, scenarios) {
     }
     if (!properties.includes(property)) fail(`the model has no property ${property}`);
     if (!scenarios.includes(scenario)) fail(`no file in ${SCENARIOS} contains "${scenario}"`);
-    return { title, flags, enabled: [property], expected: property, scenario };
+    return { title, flags, enabled: [property], expected: property };
   }
 
   const runs = [...source.matchAll(/^[ */]*(@.*)$/gm)].map(([, line]) => parseRun(line.trim().replaceAll(/ +/g, " ")));

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { QuorumPacketType } from "@vivarium/core/protocol";
 import { create, exists } from "@vivarium/test-support";
 import { testScenarios } from "../testing/test-scenarios.ts";
-import { createEarly, hasNode, loseAckOfEarlyCommit, openCluster, withholdAcks } from "./early-commits.ts";
+import { createEarly, hasNode, openCluster, withholdAcks } from "./early-commits.ts";
 import { SETTLE_MS } from "./leader-change.ts";
 
 await testScenarios(import.meta.url);
@@ -80,18 +80,3 @@ for (const { when, missesProposal } of [
     await cluster.assertConverges();
   });
 }
-
-test("a follower that reconnects ahead of the leader waits for a slower third voter, and the term goes on", async () => {
-  const cluster = await loseAckOfEarlyCommit();
-  const [s1, , s3] = cluster.firstThree;
-  const endedTerms = s3.countEvents("termEnded");
-  await cluster.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.FOLLOWERINFO);
-  cluster.sim.network.heal(s1.machine, s3.machine);
-  await cluster.advance(SETTLE_MS / 5);
-  assert.ok(!s1.isServing && !hasNode(s3, "/early"), "S1 waits for LEADERINFO");
-  cluster.heal();
-  await cluster.waitUntilServing();
-  assert.equal(s3.countEvents("termEnded"), endedTerms);
-  assert.ok(hasNode(s1, "/early"));
-  await cluster.assertConverges();
-});

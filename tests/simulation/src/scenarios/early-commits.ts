@@ -112,10 +112,69 @@ const fiveVoters: Scenario = {
   mutants: [{ ...WITHOUT_QUORUM, fails: LOST_WRITE }],
 };
 
+const heavyThirdVoter: Scenario = {
+  about: [],
+  title: "the only two voters with a proposal lose power, and the third outweighs them",
+  async run() {
+    const weights = ["group.1=1:2:3", "weight.1=1", "weight.2=3", "weight.3=1"];
+    const cluster = await openCluster(3, weights);
+    const [s1, s2, s3] = cluster.firstThree;
+    assert.equal(cluster.leader, s3);
+    const client = await cluster.rawSession(s1);
+    await withholdAcks(cluster, s1);
+    client.send(create("/of-two"));
+    await cluster.advance(SETTLE_MS);
+    assert.ok(s1.highestZxid > s2.highestZxid && s1.highestZxid === s3.highestZxid, "S1 and S3 have flushed it");
+    powerOff(cluster, s1, s3);
+    await cluster.until("S2 leads", () => s2.role === "leader" && s2.isServing);
+    assert.ok(!hasNode(s2, "/of-two"), "S2 does not have it");
+    await cluster.assertConverges();
+  },
+  mutants: [{ ...WITHOUT_QUORUM, fails: LOST_WRITE }],
+};
+
+const unstoredEpoch: Scenario = {
+  about: [],
+  title: "a follower with a slow write of currentEpoch commits early, and loses power together with its leader",
+  async run() {
+    const cluster = await openCluster();
+    const [s1, s2, s3] = cluster.firstThree;
+    // S1 misses the start of an epoch, so S2 wins an election against it until it has stored that epoch.
+    cluster.kill(s1, s2, s3);
+    cluster.start(s2, s3);
+    await cluster.waitUntilServing(s2, s3);
+    cluster.disks.setSyncLatency(s1, SLOW_FSYNC_MS, /currentEpoch/);
+    cluster.start(s1);
+    await cluster.waitUntilServing();
+    const client = await cluster.rawSession(s1);
+    await withholdAcks(cluster, s1);
+    await createEarly(cluster, client, "/early");
+    powerOff(cluster, s1, s3);
+    cluster.disks.clearFaults();
+    cluster.start(s1);
+    await cluster.waitUntilServing(s1, s2);
+    assert.ok(hasNode(s2, "/early"));
+    await cluster.assertConverges();
+  },
+  mutants: [
+    {
+      bug: "a follower commits early while its currentEpoch is being written",
+      file: "zab/learner.ts",
+      from: 'this.#busy = "currentEpochStored";',
+      to: "this.#ackNewLeader();",
+      also: [
+        { file: "zab/learner.ts", from: "return this.#ackNewLeader();", to: "return;" },
+        { file: "ensemble/term/durable-before-sent.ts", from: "if (isRepair)", to: "if (true)" },
+      ],
+      fails: LOST_WRITE,
+    },
+  ],
+};
+
 // Rejoining
 
 /** S1 acknowledges the write of /early, which S2 does not have. Then the ACK of S1 is lost with its connection. */
-export async function loseAckOfEarlyCommit(): Promise<SimulatedCluster> {
+async function loseAckOfEarlyCommit(): Promise<SimulatedCluster> {
   const cluster = await openCluster();
   const [s1, , s3] = cluster.firstThree;
   const client = await cluster.rawSession(s1);
@@ -166,6 +225,36 @@ const reconnectedFollower: Scenario = {
     await cluster.assertConverges();
   },
   mutants: [{ ...WITHOUT_JOINING_RULE, fails: /a healthy member is not refused/ }],
+};
+
+const slowerThirdVoter: Scenario = {
+  about: [],
+  title: "a follower that reconnects ahead of the leader waits for a slower third voter, and the term goes on",
+  async run() {
+    const cluster = await loseAckOfEarlyCommit();
+    const [s1, , s3] = cluster.firstThree;
+    s1.allowErrors();
+    const endedTerms = s3.countEvents("termEnded");
+    await cluster.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.FOLLOWERINFO);
+    cluster.sim.network.heal(s1.machine, s3.machine);
+    await cluster.advance(SETTLE_MS / 5);
+    assert.ok(!s1.isServing && !hasNode(s3, "/early"), "S1 waits for LEADERINFO");
+    cluster.heal();
+    await cluster.until("S1 serves or is refused", () => s1.isServing || s1.isRefused);
+    assert.ok(!s1.isRefused, "a healthy member is not refused");
+    assert.equal(s3.countEvents("termEnded"), endedTerms);
+    assert.ok(hasNode(s1, "/early"));
+    await cluster.assertConverges();
+  },
+  mutants: [
+    {
+      bug: "a leader calls a common point its last commit although it has committed more since",
+      file: "zab/early-commits.ts",
+      from: "point !== null && point.zxid < zxid",
+      to: "false",
+      fails: /a healthy member is not refused/,
+    },
+  ],
 };
 
 // Changes of the membership
@@ -313,8 +402,11 @@ const writeBehindSync: Scenario = {
 export const scenarios: readonly Scenario[] = [
   ...unflushedCopies,
   fiveVoters,
+  heavyThirdVoter,
+  unstoredEpoch,
   ...restartedFollowers,
   reconnectedFollower,
+  slowerThirdVoter,
   pendingReconfig,
   observerMaster,
   syncOnLeader,
