@@ -11,6 +11,8 @@ ignorePaths:
   - "**/testdata/**"
   - CHANGELOG.md
   - cspell.config.yaml
+# Flags that define a macro, such as -DSAFETY.
+ignoreRegExpList: ["/(?<!\\w)-D\\w+/g"]
 dictionaryDefinitions:
   - name: project
     path: scripts/spelling-words.txt
