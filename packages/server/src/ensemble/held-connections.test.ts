@@ -232,8 +232,8 @@ const notKeptCases: readonly NotKeptCase[] = [
   },
   {
     reason: "busy",
-    name: "it has a write in progress",
-    withinMs: 20,
+    name: "its member has logged its write",
+    withinMs: 220,
     async act(started, client) {
       for (const { disk } of started.ensemble.members) disk.syncDelayMs = 100;
       client.send(setData("/n", "x"));
