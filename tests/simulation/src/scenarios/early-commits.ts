@@ -270,8 +270,8 @@ const syncOnLeader: Scenario = {
     {
       bug: "a sync waits only for what the leader has committed",
       file: "zab/leader.ts",
-      from: "{ zxid: this.#lastProposed, round,",
-      to: "{ zxid: this.lastCommitted, round,",
+      from: "this.#syncs, { zxid: this.#lastProposed,",
+      to: "this.#syncs, { zxid: this.lastCommitted,",
       fails: /a read after a sync sees every acknowledged write/,
     },
   ],
@@ -303,7 +303,7 @@ const writeBehindSync: Scenario = {
     {
       bug: "a member forwards a write before the earlier sync of its connection is answered",
       file: "requests/request-dispatcher.ts",
-      from: "isExecutedWrite && connection.receiveBuffer.syncs === 0",
+      from: "isExecutedWrite && receiveBuffer.syncs === 0",
       to: "isExecutedWrite",
       fails: /the requests take effect in order/,
     },

@@ -9,6 +9,7 @@ import type { ServerNode } from "../ensemble/server-node.ts";
 import {
   crash,
   isAnswered,
+  isGranted,
   LONG_HOLD,
   LONG_SYNC_LIMIT,
   MISSED_COMMITS,
@@ -16,18 +17,10 @@ import {
   replaceLeader,
   resetLinks,
   SETTLE_MS,
+  startResuming,
 } from "./leader-change.ts";
 import type { Mutant, Scenario } from "./scenario.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
-
-/** Sends a ConnectRequest for the session of `client`, and does not wait for the response. */
-function startResuming(cluster: SimulatedCluster, server: ServerNode, client: RawClient): RawClient {
-  const resuming = cluster.rawClient(server);
-  resuming.sendConnectRequest({ ...client.session, timeOut: 600_000 });
-  return resuming;
-}
-
-const isGranted = ({ connectResponse }: RawClient): boolean => (connectResponse?.timeOut ?? 0) > 0;
 
 // Ends of sessions
 
@@ -53,6 +46,7 @@ const expiries = MISSED_COMMITS.map(
         file: "service/zookeeper-server.ts",
         from: "!previous.isLocal && !this.tree.sessions.has(previous.id)",
         to: "false",
+        also: [{ file: "connections/client-listener.ts", from: "this.held.closeOnTxn(connection, txn);", to: ";" }],
         fails: /no server answers for a session that has ended/,
       },
     ],
@@ -170,9 +164,12 @@ const endsDuringResumption = [
       for (const voter of [s1, s2, s3]) cluster.disks.setSyncLatency(voter, 1000, /log\./);
       await cluster.writeWithoutWaiting(s3, "/slow");
       await cluster.advance(SETTLE_MS);
+      // The session ends before a quorum has answered the leader's PING, so there is no early answer.
+      for (const follower of [s1, s2]) cluster.partitionOneWay(s3, follower);
       const resuming = startResuming(cluster, cluster.servers[serverId - 1] as ServerNode, client);
       await cluster.advance(SETTLE_MS);
       s3.running.server.closeSession(client.session.sessionId);
+      cluster.heal();
       await cluster.until("a ConnectResponse", () => resuming.connectResponse !== undefined || resuming.isClosed);
       assert.ok(!isGranted(resuming), "a session that has ended is not resumed");
       assert.ok(resuming.connectResponse !== undefined, "the client is told of the end");
@@ -201,11 +198,19 @@ const MOVE_IGNORED: Mutant = {
   fails: STALE_WRITE,
 };
 
+const MOVED_IS_HELD: Mutant = {
+  bug: "a connection whose session has moved is held",
+  file: "connections/held-connections.ts",
+  from: "else if (connection.hasMoved)",
+  to: "else if (false)",
+  fails: STALE_WRITE,
+};
+
 const LATE_MOVE_IGNORED: Mutant = {
   bug: "a move is checked only when the hold begins",
   file: "connections/held-connections.ts",
-  from: 'else if (connection.hasMoved) this.close(connection, "session_moved");',
-  to: "",
+  from: 'this.close(connection, "session_moved");',
+  to: ";",
   fails: STALE_WRITE,
 };
 
@@ -225,37 +230,26 @@ const moves = [{ where: "a commit", isFirstMissed: null }, ...MISSED_COMMITS].ma
       assert.equal(await moved.outcome(create("/moved")), "OK");
       await cluster.assertConverges();
     },
-    mutants: [isFirstMissed === null ? MOVE_IGNORED : LATE_MOVE_IGNORED],
+    mutants: isFirstMissed === null ? [MOVE_IGNORED, MOVED_IS_HELD] : [LATE_MOVE_IGNORED],
   }),
 );
 
-const uncommittedMove: Scenario = {
+const moveFromLeader: Scenario = {
   about: [],
-  title: "clients move to a leader and a follower that have lost their quorum",
+  title: "a write to the leader is delayed past a move, a later write and the end of the term",
   async run() {
-    const cluster = await SimulatedCluster.open({ servers: 5 });
-    const [s1] = cluster.firstThree;
-    const minority = cluster.servers.slice(3);
-    const clients = [await cluster.rawSession(s1), await cluster.rawSession(s1)];
-    for (const server of minority) for (const other of cluster.firstThree) cluster.partition(server, other);
-    const resuming = minority.map((server, index) => startResuming(cluster, server, clients[index] as RawClient));
-    await cluster.advance(SETTLE_MS);
-    crash(cluster, ...minority);
+    const cluster = await SimulatedCluster.open();
+    const [s1, , s3] = cluster.firstThree;
+    const old = await cluster.rawSession(s3);
+    const moved = await cluster.rawSession(s1, old.session);
+    assert.equal(await moved.outcome(create("/later")), "OK");
+    resetLinks(cluster, s3);
+    await cluster.waitUntilNotServing(s3);
     await cluster.waitUntilServing();
-    await cluster.advance(SETTLE_MS);
-    for (const [index, old] of clients.entries()) assert.equal(await old.outcome(create(`/n${index}`)), "OK");
-    assert.deepEqual(resuming.map(isGranted), [false, false], "a move that is lost was never confirmed");
+    assert.ok(!(await appliesDelayedWrite(cluster, old)), "no write of the old connection applies");
     await cluster.assertConverges();
   },
-  mutants: [
-    {
-      bug: "the leader confirms a resumption before its record is committed",
-      file: "ensemble/leader/resumption-log.ts",
-      from: "this.#enqueue({ sessionId, zxid, answer: () => answer(zxid) });",
-      to: "answer(zxid);",
-      fails: /a move that is lost was never confirmed/,
-    },
-  ],
+  mutants: [MOVED_IS_HELD],
 };
 
 const uncommittedEnd: Scenario = {
@@ -292,8 +286,8 @@ const uncommittedEnd: Scenario = {
     {
       bug: "the reply to REVALIDATE for a closing session is sent at once",
       file: "ensemble/leader/serving-leader.ts",
-      from: "if (this.#sessions.get(sessionId) === undefined)",
-      to: "if (session === null)",
+      from: "if (this.#sessions.get(sessionId) !== undefined)",
+      to: "if (session !== null)",
       fails: /an end that is lost was never reported/,
     },
   ],
@@ -432,7 +426,7 @@ export const scenarios: readonly Scenario[] = [
   ...repeatedPartitions,
   ...endsDuringResumption,
   ...moves,
-  uncommittedMove,
+  moveFromLeader,
   uncommittedEnd,
   ...movesOnOneServer,
   incapableVoter,

@@ -56,3 +56,18 @@ export async function pingUntil(cluster: SimulatedCluster, client: RawClient, co
   }
   throw new Error(`still false after 1000 pings: ${condition}`);
 }
+
+/** Sends a ConnectRequest for the session of `client`, and does not wait for the response. */
+export function startResuming(
+  cluster: SimulatedCluster,
+  server: ServerNode,
+  client: RawClient,
+  timeOut = 600_000,
+): RawClient {
+  const resuming = cluster.rawClient(server);
+  resuming.sendConnectRequest({ ...client.session, timeOut });
+  return resuming;
+}
+
+/** Whether the ConnectResponse has arrived, and does not say "expired". */
+export const isGranted = ({ connectResponse }: RawClient): boolean => (connectResponse?.timeOut ?? 0) > 0;
