@@ -3,12 +3,11 @@
  * docs/internals/held-connections.md. S3 is the first leader.
  */
 import assert from "node:assert/strict";
-import { CreateMode } from "@vivarium/client";
 import { AddWatchMode, CONFIG_PATH, EventType, QuorumPacketType } from "@vivarium/core/protocol";
 import { addWatch, create, exists, getData, type RawClient, reconfig, summarizePackets } from "@vivarium/test-support";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { OPERATOR } from "../ensemble/zoo-cfg.ts";
-import { crash, isAnswered, LONG_HOLD, letsCommit, replaceLeader, resetLinks, SETTLE_MS } from "./leader-change.ts";
+import { crash, LONG_HOLD, letsCommit, resetLinks, SETTLE_MS } from "./leader-change.ts";
 import type { Mutant, Scenario } from "./scenario.ts";
 import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-committed-log.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -79,6 +78,8 @@ const KEPT_WITH_NEW_TREE: Mutant = {
   file: "service/database.ts",
   from: "this.#options.onReplacingTree?.();",
   to: "",
+  // After a TRUNC, the new tree applies the createSession again, which would close the connection too.
+  also: [{ file: "connections/client-listener.ts", from: "this.held.closeOnTxn(connection, txn);", to: ";" }],
   fails: UNCOMMITTED_EVENT,
 };
 
@@ -204,35 +205,6 @@ const order: readonly Scenario[] = [
   },
   {
     about: [],
-    title: "a term ends while a write is in progress",
-    async run() {
-      const cluster = await SimulatedCluster.open();
-      const [s1, , s3] = cluster.firstThree;
-      const [busy, idle] = [await cluster.rawSession(s1), await cluster.rawSession(s1)];
-      busy.send(create("/unknown"));
-      await cluster.holdBefore(s3, s1, letsCommit);
-      crash(cluster, s3);
-      // The next term must not begin before the assertion.
-      cluster.isolate(s1);
-      await cluster.advance(SETTLE_MS);
-      assert.ok(busy.isClosed, "a connection with a request in progress is closed");
-      cluster.heal();
-      await cluster.waitUntilServing();
-      assert.ok(await isAnswered(cluster, idle));
-      await cluster.assertConverges();
-    },
-    mutants: [
-      {
-        bug: "its connection is held",
-        file: "connections/client-connection.ts",
-        from: "pending.length === 0 && !isAuthenticating",
-        to: "!isAuthenticating",
-        fails: /a connection with a request in progress is closed/,
-      },
-    ],
-  },
-  {
-    about: [],
     title: "a follower rejoins the leader that owns its sessions under its previous quorum connection",
     async run() {
       const cluster = await SimulatedCluster.open();
@@ -253,37 +225,6 @@ const order: readonly Scenario[] = [
         from: "epoch <= ended.epoch",
         to: "epoch < ended.epoch",
         fails: /no connection continues in the same epoch/,
-      },
-    ],
-  },
-  {
-    about: [],
-    title: "a connection with a write stream continues, and the reply to its next write is lost",
-    async run() {
-      const cluster = await SimulatedCluster.open();
-      const [s1] = cluster.firstThree;
-      const { zk, machine } = await cluster.connect(s1, undefined, { resolveWrites: true });
-      await cluster.waitFor(zk.create("/queue", ""));
-      await replaceLeader(cluster);
-      assert.equal(s1.running.server.stats.connectionsKept, 1);
-      const { network } = cluster.sim;
-      network.partition(s1.machine, machine);
-      const created = zk.create("/queue/item-", "", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
-      await cluster.advance(SETTLE_MS);
-      network.reset(s1.machine, machine);
-      network.heal(s1.machine, machine);
-      await cluster.waitFor(created);
-      const { stat } = await cluster.waitFor(zk.getData("/queue"));
-      assert.equal(stat.numChildren, 1, "the write applies once");
-      await cluster.assertConverges();
-    },
-    mutants: [
-      {
-        bug: "the member drops the stream",
-        file: "service/zookeeper-server.ts",
-        from: "connection.receiveBuffer.readControl.clear(PauseReason.admission);",
-        to: "connection.receiveBuffer.readControl.clear(PauseReason.admission); connection.stream = null;",
-        fails: /the write applies once/,
       },
     ],
   },

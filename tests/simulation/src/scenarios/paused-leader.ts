@@ -64,7 +64,7 @@ const sources: readonly Source[] = [
   },
   {
     what: "a write behind a sync that a quorum has just confirmed",
-    survivesElection: false,
+    survivesElection: true,
     async arrange({ cluster, leader }) {
       const client = await cluster.rawSession(leader);
       for (const follower of cluster.followers) cluster.partitionOneWay(follower, leader);
@@ -94,7 +94,7 @@ const sources: readonly Source[] = [
   ),
   {
     what: "a write of a follower's client",
-    survivesElection: false,
+    survivesElection: true,
     async arrange({ cluster, leader, follower }) {
       const client = await cluster.rawSession(follower);
       leader.machine.freeze();
@@ -105,7 +105,7 @@ const sources: readonly Source[] = [
   {
     what: "more forwarded writes than its queue takes",
     settings: ["replicationMemoryLimit=65536"],
-    survivesElection: false,
+    survivesElection: true,
     async arrange({ cluster, leader, follower }) {
       const clients: RawClient[] = [];
       for (let i = 0; i < 100; i++) clients.push(await cluster.rawSession(follower));

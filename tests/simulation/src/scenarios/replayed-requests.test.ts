@@ -1,0 +1,3 @@
+import { testScenarios } from "../testing/test-scenarios.ts";
+
+await testScenarios(import.meta.url);
