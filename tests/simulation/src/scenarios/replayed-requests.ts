@@ -286,6 +286,13 @@ const lateApply: Edit = {
   to: 'this.#state = "deferred"; this.#server.clock.setTimer(2, () => this.#task.schedule()); this.#scheduler.end();',
 };
 
+/** The other ways to end a term before the last commits are applied are harder to time, and they hold connections. */
+const holdsBehindDisk: Edit = {
+  file: "ensemble/term/term-guards.ts",
+  from: "hasTimedOut: true",
+  to: "hasTimedOut: false",
+};
+
 /** Makes a follower leave because of its disk, in the turn in which the leader's answers to these requests arrive. */
 async function endTermBeforeApplying(...requests: readonly Request[]) {
   const { cluster, member } = await openWith(1, ["maxUnflushedBytes=16384"]);
@@ -311,7 +318,7 @@ const lastCommits: readonly Scenario[] = [
   {
     about: [],
     title: "a follower applies its client's committed write only after its term has ended",
-    setupEdits: [lateApply],
+    setupEdits: [lateApply, holdsBehindDisk],
     async run() {
       const { cluster, client } = await endTermBeforeApplying(append("a"));
       await assertAppliedOnce(cluster, "a");
@@ -335,7 +342,7 @@ const lastCommits: readonly Scenario[] = [
   {
     about: [],
     title: "a follower completes a sync, with a write behind it, only after its term has ended",
-    setupEdits: [lateApply],
+    setupEdits: [lateApply, holdsBehindDisk],
     async run() {
       const { cluster, client } = await endTermBeforeApplying(sync("/"), append("a"));
       client.send(append("b"));

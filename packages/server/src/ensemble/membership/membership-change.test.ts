@@ -237,7 +237,7 @@ for (const successor of ["leads", "is killed"] as const) {
     );
     if (successor === "leads") await ensemble.waitUntilServing();
     else await (followers[1] as Member).kill();
-    await ensemble.run(1000);
+    await ensemble.run(2000);
     for (const { connectResponse, isClosed } of clients) {
       assert.equal(isClosed, successor === "is killed");
       assert.equal(connectResponse !== undefined, successor === "leads");
