@@ -23,6 +23,10 @@ export const accepted = [
     matches: ({ kind, name }, _apache, ours) => kind === "final" && name === "repeated log records" && ours === 0,
   },
   {
+    name: "logged-resumptions",
+    matches: ({ kind, name }, apache) => kind === "final" && name === "resumptions" && apache === 0,
+  },
+  {
     name: "failed-multi-log-record",
     matches: ({ kind, name }, apache, ours) =>
       kind === "final" &&

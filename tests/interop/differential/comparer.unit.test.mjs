@@ -14,6 +14,7 @@ import { generate, weightOf } from "./generate.mjs";
 import { Normalizer } from "./normalize.mjs";
 import { passwordOf } from "./password.mjs";
 import { encodeCall } from "./requests.mjs";
+import { Resumptions } from "./resumptions.mjs";
 
 /** Two fake servers with different session IDs, clocks and child order. The comparison must ignore all three. */
 const apache = { firstSession: 0x100_0001_0000_0000n, clockMs: 1_700_000_000_000n, children: ["x", "y"] };
@@ -194,4 +195,24 @@ test("docs/reference/compatibility.md lists exactly the accepted differences", (
   const [, section = ""] = /^## Responses and log records\n(.*?)^## /ms.exec(page) ?? [];
   const explained = [...section.matchAll(/^\| `([a-z0-9-]+)` /gm)].map(([, name]) => name);
   assert.deepEqual(explained.sort(), accepted.map(({ name }) => name).sort());
+});
+
+test("zxids are counted without resumptions, and with all other failed writes", () => {
+  const error = (zxid, cxid, code) => ({
+    zxid,
+    type: -1,
+    cxid,
+    entry: new Out().raw(Buffer.alloc(32)).int(code).bytes(),
+  });
+  const log = [error(1n, 1, -101), error(2n, -1, -118), error(3n, -1, -118), error(4n, 2, -118)];
+  const resumptions = new Resumptions(() => log);
+  assert.deepEqual(
+    [1n, 2n, 3n, 4n].map((zxid) => resumptions.without(zxid)),
+    [1n, 1n, 1n, 2n],
+  );
+  log.push(error(5n, -1, -118), error(6n, 3, -101));
+  assert.deepEqual(
+    [0, 1, 2, 3].map((count) => resumptions.before(6n, count)),
+    [6n, 4n, 1n, 0n],
+  );
 });

@@ -4,6 +4,7 @@ import { Comparer } from "./compare.mjs";
 import { Executor } from "./executor.mjs";
 import { contents, logOf } from "./final-state.mjs";
 import { weightOf } from "./generate.mjs";
+import { Resumptions } from "./resumptions.mjs";
 import { internalRequests } from "./scenarios.mjs";
 import { start } from "./servers.mjs";
 
@@ -31,7 +32,10 @@ class Comparison {
     this.#servers = servers;
     this.#settings = settings;
     this.#comparer = comparer;
-    this.#executors = servers.map(({ port }) => new Executor(port, { readOnly: this.#isReader }));
+    this.#executors = servers.map(({ port, dataDir }) => {
+      const resumptions = settings.role === "leader" ? Resumptions.in(dataDir) : undefined;
+      return new Executor(port, { readOnly: this.#isReader, resumptions });
+    });
   }
 
   get #isReader() {

@@ -45,13 +45,14 @@ export class Executor {
   #lastZxid = 0n;
   /** The zxids of transactions that delete several nodes in an unspecified order. */
   #unorderedZxids = new Set();
-  normalizer = new Normalizer();
 
   /**
    * @param {number} port
-   * @param {{readOnly?: boolean}} [options] the default read-only flag of connect requests
+   * @param {{readOnly?: boolean, resumptions?: import("./resumptions.mjs").Resumptions}} [options] `readOnly` is the
+   *   default flag of connect requests
    */
-  constructor(port, { readOnly = false } = {}) {
+  constructor(port, { readOnly = false, resumptions } = {}) {
+    this.normalizer = new Normalizer(resumptions);
     this.#port = port;
     this.#readOnly = readOnly;
   }
@@ -123,7 +124,7 @@ export class Executor {
       if (kind !== "reply") continue;
       const [zxid, err] = [payload.readBigInt64BE(4), payload.readInt32BE(12)];
       if (zxid > this.#lastZxid) this.#lastZxid = zxid;
-      if (name === "closeSession" && err === 0) this.#unorderedZxids.add(String(zxid));
+      if (name === "closeSession" && err === 0) this.#unorderedZxids.add(this.normalizer.zxid(zxid));
     }
     return messages.map((message) => ({ slot: number, ...this.normalizer.message(message) }));
   }
@@ -131,7 +132,7 @@ export class Executor {
   async #calls(slot, calls, mayClose) {
     const encoded = calls.map((call) => ({
       name: call.name,
-      ...encodeCall(call, { xid: ++slot.lastXid, lastZxid: this.#lastZxid }),
+      ...encodeCall(call, { xid: ++slot.lastXid, lastZxid: this.#lastZxid, resumptions: this.normalizer.resumptions }),
     }));
     slot.connection.send(
       encoded.map(({ payload }) => payload),
@@ -268,7 +269,7 @@ export class Executor {
     const [created] = seen.filter(({ kind }) => kind === "reply");
     if (created?.err === 0) {
       const deleted = await slot.connection.event((payload) => payload.readInt32BE(16) === 2 && payload.includes(path));
-      if (deleted) this.#unorderedZxids.add(String(deleted.readBigInt64BE(4)));
+      if (deleted) this.#unorderedZxids.add(this.normalizer.zxid(deleted.readBigInt64BE(4)));
       await expiringSlot.connection.ended();
       await this.#allEvents(slot);
     } else await expiringSlot.connection.drop();

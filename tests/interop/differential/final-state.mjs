@@ -1,6 +1,6 @@
 // Reads a server's final state: the tree, the four-letter word responses and the transaction log.
 
-import { readLogs } from "../lib/data-dir.mjs";
+import { isResumption, readLogs } from "../lib/data-dir.mjs";
 import { dumpTree } from "../lib/dump-tree.mjs";
 import { In } from "../lib/jute.mjs";
 import * as fourLetterWords from "./four-letter-words.mjs";
@@ -32,13 +32,19 @@ function forgetOutstanding(state) {
 }
 
 /**
- * Reads a stopped server's log up to a zxid. Records that repeat the previous zxid are counted instead of compared.
+ * Reads a stopped server's log up to a zxid. Resumptions, and records that repeat the previous zxid, are counted instead
+ * of compared.
  * @returns {Record<string, any>} each part of the state, by name
  */
 export function logOf(dataDir, normalizer, lastZxid) {
-  const records = log(dataDir, normalizer).filter(({ zxid }) => BigInt(zxid) <= lastZxid);
+  const all = readLogs(dataDir).filter(({ zxid }) => zxid <= lastZxid);
+  const records = all.filter((record) => !isResumption(record));
   const unique = records.filter(({ zxid }, i) => zxid !== records[i - 1]?.zxid);
-  return { log: unique, "repeated log records": records.length - unique.length };
+  return {
+    log: normalizeLog(unique, normalizer),
+    "repeated log records": records.length - unique.length,
+    resumptions: all.length - records.length,
+  };
 }
 
 /**
@@ -60,16 +66,16 @@ async function tree(server, normalizer, role) {
 const digestBytes = 12;
 
 /**
- * Reads and normalizes the log records. Session IDs appear only in the header and as the owner of an ephemeral node.
+ * Normalizes the log records. Session IDs appear only in the header and as the owner of an ephemeral node.
  * Timestamps appear only in the header.
  * @param {Normalizer} normalizer
  */
-function log(dataDir, normalizer) {
-  return readLogs(dataDir).map(({ zxid, clientId, cxid, type, entry, digest }) => {
+function normalizeLog(records, normalizer) {
+  return records.map(({ zxid, clientId, cxid, type, entry, digest }) => {
     const hasDigest = digest !== undefined;
     const body = entry.subarray(32, hasDigest ? entry.length - digestBytes : entry.length);
     return {
-      zxid: String(zxid),
+      zxid: normalizer.zxid(zxid),
       session: normalizer.session(clientId),
       cxid,
       type,

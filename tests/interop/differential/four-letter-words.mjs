@@ -38,8 +38,17 @@ function blocks(text, nameOfHead, nameOfItem) {
 
 const identity = (text) => text;
 
-function srvr(text) {
-  return pairs(text, ": ", /^(Zookeeper version|Latency min\/avg\/max|Received|Sent)$/);
+/**
+ * Normalizes a zxid in hexadecimal. Text in any other format stays as it is.
+ * @param {import("./normalize.mjs").Normalizer} normalizer
+ */
+const hexZxid = (text, normalizer) =>
+  text.replace(/(?<=^0x)[1-9a-f][0-9a-f]{0,14}$/, (hex) => BigInt(normalizer.zxid(`0x${hex}`)).toString(16));
+
+function srvr(text, normalizer) {
+  const fields = pairs(text, ": ", /^(Zookeeper version|Latency min\/avg\/max|Received|Sent)$/);
+  if (fields.Zxid) fields.Zxid = hexZxid(fields.Zxid, normalizer);
+  return fields;
 }
 
 /** Parses sessions, their ephemeral nodes and connections. Expiry times and the grouping by them are dropped. */
@@ -82,6 +91,7 @@ function cons(text, normalizer) {
       /^(queued|est|lresp|.*lat|recved|sent|lop)$/,
     );
     if (fields.sid) fields.sid = normalizer.session(BigInt(fields.sid));
+    if (fields.lzxid) fields.lzxid = hexZxid(fields.lzxid, normalizer);
     return fields;
   });
   return result.sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
@@ -105,8 +115,8 @@ function mntr(text) {
 /** @type {Record<string, (text: string, normalizer: import("./normalize.mjs").Normalizer) => any>} */
 export const readers = {
   srvr,
-  stat: (text) => ({
-    ...srvr(text.replace(/^ .*\n/gm, "")),
+  stat: (text, normalizer) => ({
+    ...srvr(text.replace(/^ .*\n/gm, ""), normalizer),
     clients: lines(text).filter((line) => line.startsWith(" /")).length,
   }),
   wchs: identity,

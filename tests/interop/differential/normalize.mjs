@@ -2,6 +2,7 @@
 // - A session ID is replaced by its offset from the server's first session ID.
 // - A password is replaced by a placeholder if it matches its session.
 // - A timestamp is reduced to "set" or "not set". Each zxid must always have the same timestamp.
+// - A zxid does not count the resumptions that the server has logged.
 // - Children, ephemeral nodes and whoAmI identities are sorted, because their order is unspecified.
 //
 // Everything else is compared unchanged, including trailing bytes.
@@ -9,6 +10,7 @@
 import { In } from "../lib/jute.mjs";
 import { readWatcherEvent, responses } from "../lib/records.mjs";
 import { passwordOf } from "./password.mjs";
+import { Resumptions } from "./resumptions.mjs";
 
 /** A reader that returns invalid UTF-8 as hex, so that it stays distinguishable from replacement characters. */
 class StrictUtf8Reader extends In {
@@ -31,6 +33,14 @@ export class Normalizer {
   #firstSession;
   #timeOfZxid = new Map([["0", "0"]]);
 
+  constructor(resumptions = new Resumptions()) {
+    this.resumptions = resumptions;
+  }
+
+  zxid(zxid) {
+    return String(this.resumptions.without(BigInt(zxid)));
+  }
+
   /** Returns a name for a session that is the same on both servers. */
   session(id) {
     const value = BigInt.asIntN(64, BigInt(id));
@@ -46,10 +56,11 @@ export class Normalizer {
   }
 
   stat(stat) {
-    const { czxid, mzxid, ctime, mtime, ephemeralOwner, ...rest } = stat;
+    const { czxid, mzxid, pzxid, ctime, mtime, ephemeralOwner, ...rest } = stat;
     return {
-      czxid: String(czxid),
-      mzxid: String(mzxid),
+      czxid: this.zxid(czxid),
+      mzxid: this.zxid(mzxid),
+      pzxid: this.zxid(pzxid),
       ctime: this.#time(czxid, ctime),
       mtime: this.#time(mzxid, mtime),
       ephemeralOwner: this.session(ephemeralOwner),
@@ -98,7 +109,7 @@ export class Normalizer {
 
   #reply(name, payload) {
     const input = new StrictUtf8Reader(payload);
-    const header = { xid: input.int(), zxid: String(input.long()), err: input.int() };
+    const header = { xid: input.int(), zxid: this.zxid(input.long()), err: input.int() };
     // A rejected multiRead includes the results computed before the error.
     if (input.left === 0 && header.err !== 0) return header;
     if (responses[name] === undefined) return { ...header, body: input.bytes.toString("hex", 16) };
@@ -112,7 +123,7 @@ export class Normalizer {
 
   #event(payload) {
     const input = new StrictUtf8Reader(payload, 4);
-    const zxid = String(input.long());
+    const zxid = this.zxid(input.long());
     const err = input.int();
     return { zxid, err, ...readWatcherEvent(input), rest: input.left };
   }

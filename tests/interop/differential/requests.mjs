@@ -4,6 +4,7 @@
 
 import { Out } from "../lib/jute.mjs";
 import { op as opCodes, requests } from "../lib/records.mjs";
+import { Resumptions } from "./resumptions.mjs";
 
 /** Accepts raw bytes as a string, so that invalid UTF-8 can be sent. */
 class RawStringWriter extends Out {
@@ -13,13 +14,13 @@ class RawStringWriter extends Out {
 }
 
 /** Replaces the placeholders with their values. */
-function revive(value, lastZxid) {
-  if (Array.isArray(value)) return value.map((item) => revive(item, lastZxid));
+function revive(value, zxidBack) {
+  if (Array.isArray(value)) return value.map((item) => revive(item, zxidBack));
   if (value === null || typeof value !== "object") return value;
   if (typeof value.hex === "string") return Buffer.from(value.hex, "hex");
   if (typeof value.repeat === "string") return Buffer.from(value.repeat.repeat(value.times));
-  if (typeof value.zxidBack === "number") return lastZxid - BigInt(value.zxidBack);
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, revive(item, lastZxid)]));
+  if (typeof value.zxidBack === "number") return zxidBack(value.zxidBack);
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, revive(item, zxidBack)]));
 }
 
 const codeOf = (name) => (typeof name === "number" ? name : opCodes[name]);
@@ -54,13 +55,15 @@ const specialXids = { ping: -2, auth: -4, setWatches: -8, setWatches2: -8 };
 
 /**
  * @param {Call} call
- * @param {{xid: number, lastZxid: bigint}} context the next free xid, and what `zxidBack` counts from
+ * @param {{xid: number, lastZxid: bigint, resumptions?: Resumptions}} context the next free xid, what `zxidBack` counts
+ *   from, and what it skips
  * @returns {{xid: number, payload: Buffer}}
  */
-export function encodeCall(call, { xid: nextXid, lastZxid }) {
+export function encodeCall(call, { xid: nextXid, lastZxid, resumptions = new Resumptions() }) {
   const xid = call.xid ?? specialXids[call.name] ?? nextXid;
   const out = new RawStringWriter().int(xid).int(codeOf(call.name));
-  writeBody(out, call.as ?? call.name, revive(call.fields ?? {}, lastZxid));
+  const zxidBack = (count) => resumptions.before(lastZxid, count);
+  writeBody(out, call.as ?? call.name, revive(call.fields ?? {}, zxidBack));
   let payload = Buffer.concat([out.bytes(), Buffer.from(call.extra ?? "", "hex")]);
   if (call.patch) Buffer.from(call.patch.hex, "hex").copy(payload, Math.min(8 + call.patch.at, payload.length));
   if (call.cut) payload = payload.subarray(0, Math.max(0, payload.length - call.cut));

@@ -30,8 +30,7 @@ const features = { "zookeeper.extendedTypesEnabled": "true", "zookeeper.enforceQ
 async function ensembleConfig(members) {
   const lines = {};
   for (let id = 1; id <= members; id++) lines[`server.${id}`] = `127.0.0.1:${await freePort()}:${await freePort()}`;
-  // A Vivarium leader that holds connections logs each resumption, which would shift the zxids. Apache ignores the setting.
-  return { standaloneEnabled: false, initLimit: 20, syncLimit: 10, connectionHoldMs: 0, ...lines };
+  return { standaloneEnabled: false, initLimit: 20, syncLimit: 10, ...lines };
 }
 
 /** A small data directory that is created once and copied for both servers. */

@@ -1,5 +1,5 @@
 import { rmSync } from "node:fs";
-import { readLogs } from "../lib/data-dir.mjs";
+import { isResumption, readLogs } from "../lib/data-dir.mjs";
 import { superProperties } from "../lib/dump-tree.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { IndependentClient } from "../lib/independent-client.mjs";
@@ -12,12 +12,6 @@ import { Load } from "./load.mjs";
 
 /** Exit codes of a server that the test stopped or killed. Apache exits with 12 or 13 when it rejects its leader. */
 const EXPECTED_EXIT_CODES = new Set([null, 0, 143]);
-
-const [ERROR_TXN, SESSIONMOVED, TXN_HEADER_BYTES] = [-1, -118, 32];
-
-/** Whether a transaction is a Vivarium leader's record that a session was resumed. */
-const isResumption = ({ type, cxid, entry }) =>
-  type === ERROR_TXN && cxid === -1 && entry.readInt32BE(TXN_HEADER_BYTES) === SESSIONMOVED;
 
 /**
  * A mixed ensemble under continuous load. Each step injects a fault and is reported as a subtest. At the end, `verify`

@@ -55,6 +55,12 @@ export function readLog(file) {
 /** All records of all log files, in order. */
 export const readLogs = (dir) => filesOf(dir, "log").flatMap(readLog);
 
+const [ERROR_TXN, SESSIONMOVED, TXN_HEADER_BYTES] = [-1, -118, 32];
+
+/** Whether a transaction is a Vivarium leader's record that a session was resumed. */
+export const isResumption = ({ type, cxid, entry }) =>
+  type === ERROR_TXN && cxid === -1 && entry.readInt32BE(TXN_HEADER_BYTES) === SESSIONMOVED;
+
 /**
  * Reads the digest section of a plain or gzip snapshot. Returns undefined if there is none or the file is incomplete.
  * Apache writes snapshots under their final name, so a kill can leave one at any length.
