@@ -97,7 +97,7 @@ const entries = [
   {
     name: "interop-ensembles",
     release: [
-      "npm run interop -- --only ensembles --grep '^(rolling (migration|upgrade)|network partitions|leader changes.*latches$)'",
+      "npm run interop -- --only ensembles --grep '^(rolling (migration|upgrade)|network partitions|leader changes.*latches$|writes in flight)'",
     ],
     nightly: ["npm run interop -- --long --only ensembles"],
   },

@@ -10,9 +10,19 @@ import { mixed } from "./mixed.mjs";
 import { partitionedLatch } from "./partitioned-latch.mjs";
 import { partitions } from "./partitions.mjs";
 import { rollingUpgrade, roundTrip } from "./upgrade.mjs";
+import { writesInFlight } from "./writes-in-flight.mjs";
 
 /** @type {{title: string, isLong?: boolean, run: (options: object) => Promise<unknown>}[]} */
-const scenarios = [...mixed, partitions, ...leaderChanges, partitionedLatch, migration, rollingUpgrade, roundTrip];
+const scenarios = [
+  ...mixed,
+  partitions,
+  ...leaderChanges,
+  ...writesInFlight,
+  partitionedLatch,
+  migration,
+  rollingUpgrade,
+  roundTrip,
+];
 
 for (const { title, isLong = false, run } of scenarios) {
   if (isLong && !long) continue;

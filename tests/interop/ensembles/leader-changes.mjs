@@ -1,22 +1,25 @@
 // Curator's LeaderLatch through leader changes of three Vivarium servers. Each member has one client that holds a latch.
 // The clients of the members that stay up must notice nothing, and during a handover none of their writes may fail.
+// The last step moves the leader under writing clients of Curator, kazoo and @vivarium/client on every member.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { must } from "../lib/command.mjs";
 import { superProperties, superUser } from "../lib/dump-tree.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
-import { freePort } from "../lib/net.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
+import { freePort, sleep } from "../lib/net.mjs";
 import { cliPackageIn, repoDir } from "../lib/paths.mjs";
 import { assertNoProblems, step, temporaryDir } from "../lib/suite.mjs";
 import { testdata } from "../tls/stores.mjs";
 import { LatchClients } from "./latch-clients.mjs";
+import { WriterProcess } from "./writers.mjs";
 
 /** @import { Member } from "../lib/ensemble.mjs" */
 
 const config = { tickTime: 2000, initLimit: 10, syncLimit: 5, reconfigEnabled: true };
 /** Only `--long` runs with the defaults of these timeouts, which a busy machine can exceed. */
-const longTimeouts = { connectionHoldMs: 10_000, leaderTransferTimeoutMs: 10_000 };
+export const longTimeouts = { connectionHoldMs: 10_000, leaderTransferTimeoutMs: 10_000 };
 
 const pemStores = (prefix, owner) => ({
   [`${prefix}keyStore.location`]: testdata(`${owner}.pem`),
@@ -32,7 +35,7 @@ const tls = {
 };
 
 /** @param {Member} leader */
-function moveLeader({ port }) {
+export function moveLeader({ port }) {
   const bin = join(cliPackageIn(repoDir), "bin", "vivarium.js");
   const env = { ...process.env, VIVARIUM_AUTH: superUser };
   return must(process.execPath, [bin, "member", "move-leader", "--server", `127.0.0.1:${port}`], { env });
@@ -48,6 +51,44 @@ const changes = [
   { title: "SIGTERM", longRounds: 10, isHandover: true, leaderStaysUp: false, cause: (leader) => leader.stop() },
   { title: "move-leader", longRounds: 10, isHandover: true, leaderStaysUp: true, cause: moveLeader },
 ];
+
+/**
+ * Moves the leader while one client of each library writes on each member. None may notice, also at its next write.
+ * @param {import("node:test").TestContext} t
+ * @param {import("../lib/ensemble.mjs").Ensemble} ensemble
+ */
+async function moveLeaderUnderWriters(t, ensemble, rounds) {
+  const folder = "/written";
+  const client = await IndependentClient.connect({ port: ensemble.members[0].port, timeOut: 30_000 });
+  await client.request("create", { path: folder });
+  await client.close();
+  const writers = await Promise.all(
+    (await WriterProcess.startAll(t)).flatMap((each) =>
+      ensemble.members.map(({ port }) => each.open(`127.0.0.1:${port}`)),
+    ),
+  );
+  const writeOnce = () => Promise.all(writers.map((writer) => writer.create(folder)));
+  await writeOnce();
+  for (let round = 1; round <= rounds; round++) {
+    const leader = await ensemble.leader();
+    let isMoving = true;
+    const moved = moveLeader(leader).finally(() => {
+      isMoving = false;
+    });
+    // In every second round the clients are idle, so that their next write is the first under the new leader.
+    const write = async (writer) => {
+      while (isMoving && round % 2 === 1) await writer.create(folder, 2).then(() => sleep(5));
+    };
+    await Promise.all([moved, ...writers.map(write)]);
+    assert.notEqual((await ensemble.leader()).sid, leader.sid);
+    await writeOnce();
+    assertNoProblems(
+      writers.flatMap(({ name, disturbances }) =>
+        disturbances.map((event) => `round ${round}, server ${leader.sid} led, ${name}: ${event}`),
+      ),
+    );
+  }
+}
 
 /** @param {{t: import("node:test").TestContext, long: boolean, verbose: boolean, isSecure: boolean}} options */
 async function changeLeaders({ t, long, verbose, isSecure }) {
@@ -82,7 +123,7 @@ async function changeLeaders({ t, long, verbose, isSecure }) {
       await holders.get(leader).close();
       holders.delete(leader);
     }
-    // A crash disconnects a client that has a write in flight.
+    // A crash disconnects a client whose write in flight has reached the new leader.
     if (isHandover) await Promise.all([...holders.values()].map((holder) => holder.startWriting()));
     await cause(leader);
     await Promise.all(ensemble.running.map((member) => member.serving()));
@@ -101,6 +142,13 @@ async function changeLeaders({ t, long, verbose, isSecure }) {
     await step(t, `${change.title}, ${rounds} times`, async () => {
       for (let round = 1; round <= rounds; round++) await runRound(change, round);
     });
+  }
+  // These writers do not use TLS.
+  if (!isSecure) {
+    const rounds = long ? 10 : 4;
+    await t.test(`move-leader with writers of three libraries, ${rounds} times`, (subtest) =>
+      moveLeaderUnderWriters(subtest, ensemble, rounds),
+    );
   }
 }
 

@@ -12,7 +12,7 @@ import { EnsembleScenario } from "./scenario.mjs";
  * Builds a commit with its own dependencies.
  * @returns its directory, or undefined if this clone does not have the commit
  */
-function previousCheckout(commit) {
+export function previousCheckout(commit) {
   const checkout = cached(`vivarium-${commit}`);
   const built = join(checkout, "built");
   if (existsSync(built)) return checkout;

@@ -93,6 +93,11 @@ export class Namespaces {
     return peerAddress(sid);
   }
 
+  /** Returns the address at which clients reach a server without `forward`. */
+  clientHost(sid) {
+    return clientsAddress(sid, 2);
+  }
+
   /** Returns the command prefix that runs a program in a server's namespace. */
   enter(sid) {
     return ["ip", "netns", "exec", this.#name(sid)];
@@ -101,7 +106,7 @@ export class Namespaces {
   /** Forwards 127.0.0.1:`port` to the same port in the server's namespace. */
   forward(sid, port) {
     const server = createServer({ noDelay: true, pauseOnConnect: true }, (near) => {
-      const far = connect({ port, host: clientsAddress(sid, 2), noDelay: true });
+      const far = connect({ port, host: this.clientHost(sid), noDelay: true });
       near.pipe(far);
       far.pipe(near);
       near.on("error", () => far.destroy()).on("close", () => far.destroy());
