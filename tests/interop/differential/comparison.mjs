@@ -33,7 +33,7 @@ class Comparison {
     this.#settings = settings;
     this.#comparer = comparer;
     this.#executors = servers.map(({ port, dataDir }) => {
-      const resumptions = settings.role === "leader" ? Resumptions.in(dataDir) : undefined;
+      const resumptions = this.#settings.role === "leader" ? Resumptions.in(dataDir) : undefined;
       return new Executor(port, { readOnly: this.#isReader, resumptions });
     });
   }

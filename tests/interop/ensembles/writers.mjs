@@ -17,6 +17,7 @@ const SESSION_TIMEOUT_MS = 30_000;
 const RESPONSE_TIMEOUT_MS = 120_000;
 
 const here = join(interopDir, "ensembles");
+/** @type {Record<string, (args: string[]) => Promise<[file: string, args: string[]]>>} */
 const programs = {
   curator: async (args) => [
     "java",
