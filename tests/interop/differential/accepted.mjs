@@ -2,7 +2,7 @@
 // Remove an entry from both places when it no longer matches anything.
 
 import { isDeepStrictEqual } from "node:util";
-import { In } from "../lib/jute.mjs";
+import { In, Out } from "../lib/jute.mjs";
 
 /**
  * @typedef {object} AcceptedDifference
@@ -10,6 +10,9 @@ import { In } from "../lib/jute.mjs";
  * @property {(step: {kind: string, name?: string}, apache: any, ours: any) => boolean} matches whether this entry
  *   explains every difference in one item of a step's result: a message, a node, a log record or a line
  */
+
+const [SESSIONEXPIRED, EPHEMERALONLOCALSESSION] = [-112, -120];
+const errorBody = (code) => new Out().int(code).bytes().toString("hex");
 
 /** @type {AcceptedDifference[]} */
 export const accepted = [
@@ -33,6 +36,27 @@ export const accepted = [
       name === "log" &&
       apache.type === 14 &&
       withoutRolledBack(apache.body) === withoutRolledBack(ours.body),
+  },
+  {
+    name: "largest-proposal",
+    matches: ({ name }, apache, ours) => {
+      const [left, right] = [apache, ours].map((sizes) => /^(\d+\/\d+)\/(\d+)$/.exec(sizes));
+      if (left === null || right === null) return false;
+      return (
+        (name === "word srvr" || name === "word stat") && left[1] === right[1] && Number(left[2]) > Number(right[2])
+      );
+    },
+  },
+  {
+    name: "ephemeral-container",
+    matches: ({ name }, apache, ours) =>
+      name === "log"
+        ? apache?.type === -1 &&
+          apache.body === errorBody(SESSIONEXPIRED) &&
+          isDeepStrictEqual({ ...apache, body: errorBody(EPHEMERALONLOCALSESSION) }, ours)
+        : apache?.name === "createContainer" &&
+          apache.err === SESSIONEXPIRED &&
+          isDeepStrictEqual({ ...apache, err: EPHEMERALONLOCALSESSION }, ours),
   },
   {
     name: "idle-watchers",
