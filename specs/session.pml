@@ -4,7 +4,7 @@
  *
  * Properties
  *   atMostOnce        A write is committed at most once.
- *   inOrder           Writes are committed in the order of their calls.
+ *   inOrder           Writes are committed and answered in the order of their calls.
  *   notLost           An acknowledged write is in the history of every later leader.
  *   ruledOutStaysOut  A write that a read or a resolution has shown to be absent is never committed. A client that
  *                     is told "expired" reads with a new session.
@@ -20,16 +20,18 @@
  * Left out: time, watches, authentication, local sessions, reconfig, other sessions, and members without the capabilities.
  * The leader's own clients behave like those of a learner with a fast link. A member that rejoins in the same epoch, or
  * restarts, closes its connections, which is always safe. A request may be replayed any number of times, although the
- * code allows it once.
+ * code allows it once. The PING round before an early ConnectResponse is one step, which only the current leader can take.
  *
  * Configurations
  *   STREAMS           The client resolves its writes with write streams. Otherwise it reads to find out what has applied.
+ *   BLIND             The client goes on writing as soon as it has its ConnectResponse, and does not read.
  *   OBSERVER_MASTER   The members are an observer master and its observers, which are one owner to the leader.
  *   EXPIRY            The leader can expire the session.
  *
  * Requests and transactions appear in a trace as the numbers that are defined below.
  *
  * @check reads -DCONNECTIONS=3
+ * @check blind -DBLIND -DCONNECTIONS=3
  * @check streams -DSTREAMS
  * @check streams-moving-twice -DSTREAMS -DCONNECTIONS=3 -DWRITES=1
  * @check observers -DOBSERVER_MASTER -DCONNECTIONS=3
@@ -66,7 +68,7 @@
 #define MEMBERS 3
 #define MAX_HISTORY 16
 #define MAX_INPUT (WRITES + 1)
-#define NOBODY 255
+#define NONE 255
 
 /* Requests and transactions. The numbers 1 to WRITES are the client's writes. */
 #define READ 10
@@ -117,7 +119,7 @@ byte epoch = 1;
 byte initial;              /* the end of the leader's initial history */
 
 /* The leader's record of the session. A new leader knows neither owner nor stream. */
-byte owner = NOBODY;
+byte owner = NONE;
 byte stream;
 byte expiry;               /* the zxid of closeSession */
 
@@ -202,7 +204,7 @@ inline loseLastProposal() {
 inline establishLeader() {
   printf("the leader of epoch %d is established\n", epoch + 1);
   do :: committed < last -> commit() :: else -> break od;
-  epoch++; initial = last; owner = NOBODY; stream = NO_STREAM;
+  epoch++; initial = last; owner = NONE; stream = NO_STREAM;
   for (i : 0 .. MEMBERS - 1) {
     do :: len(link[i]) > 0 -> link[i]?_, _, _, _ :: else -> break od
   }
@@ -221,7 +223,7 @@ inline handleRevalidate(m, c) {
 }
 
 inline handleWrite(m, c) {
-  if :: owner == NOBODY -> owner = ownerOf(m) :: else fi;
+  if :: owner == NONE -> owner = ownerOf(m) :: else fi;
   if
   :: expiry != 0 -> propose(REFUSED, c, false)
 #ifndef WITHOUT_OWNER_CHECK
@@ -307,6 +309,8 @@ inline onConnectResponse(c) {
     property(noRevival, !wasExpiredAtConnect);
 #ifdef STREAMS
     send(OPEN)
+#elif defined(BLIND)
+    isRecovering = false
 #else
     send(READ)
 #endif
@@ -403,6 +407,7 @@ inline onOwnTransaction(c, txn) {
     if :: c == current -> onOpenReply(M.applied) :: else fi;
     removeAnswered(c)
   :: isWrite(txn.kind) ->
+    property(inOrder, C.input[0] == txn.kind);
     witness(replayIsAcknowledged, txn.isReplay && c == current);
     if
     :: c == current ->
@@ -579,7 +584,7 @@ end:
     d_step { establishLeader(); skip }
   }
 #ifdef EXPIRY
-  :: d_step { expiry == 0 -> propose(EXPIRE, NOBODY, false); expiry = last }
+  :: d_step { expiry == 0 -> propose(EXPIRE, NONE, false); expiry = last }
   :: d_step { mayReconnectTo(1) && epoch > 1 -> resumeUnderReplacedLeader(1) }
 #endif
   od

@@ -58,6 +58,22 @@ test("idle small buffers leave half of the limit to large ones", () => {
   assert.equal(pool.acquire(1 << 19), large);
 });
 
+for (const { burstBytes, laterBytes } of [
+  { burstBytes: 32, laterBytes: 1024 },
+  { burstBytes: 65_536, laterBytes: 1024 },
+  { burstBytes: 8192, laterBytes: 65_536 },
+]) {
+  test(`a pool that buffers of ${burstBytes} bytes have filled comes to reuse one of ${laterBytes} bytes`, () => {
+    const pool = new BufferPool(1 << 20, undefined, 16);
+    for (const memory of Array.from({ length: 1000 }, () => pool.acquire(burstBytes))) pool.release(memory);
+    for (let use = 0; use < 8; use++) pool.release(pool.acquire(laterBytes));
+    const memory = pool.acquire(laterBytes);
+    pool.release(memory);
+    assert.equal(pool.acquire(laterBytes), memory);
+    assert.ok(pool.bytes <= 1 << 20);
+  });
+}
+
 test("a buffer that exceeds the limit is freed, including that of an incomplete frame", () => {
   const freed: number[] = [];
   const pool = new BufferPool(50_000, (memory) => freed.push(memory.length));

@@ -23,7 +23,6 @@ export class BufferPool {
    * @param free called with a released buffer of at least 4 KiB that would exceed the limit; by default it is left to
    *   the garbage collector
    * @param minBytes the smallest size that is pooled; at least 16. Buffers below 4 KiB take at most half of the limit.
-   *   The pool never evicts a buffer, so one burst of them would otherwise leave no space for large ones.
    */
   constructor(limitBytes: number, free: (memory: Uint8Array) => void = () => {}, minBytes = MIN_POOLED_BYTES) {
     this.#minBytes = minBytes;
@@ -50,14 +49,27 @@ export class BufferPool {
     markFreed(memory);
     const size = memory.length;
     if (size < this.#minBytes || size !== pooledSize(size, this.#minBytes)) return;
-    if (!this.#hasSpaceFor(size)) {
-      if (size >= MIN_POOLED_BYTES) this.#free(memory);
-      return;
-    }
+    if (!this.#hasSpaceFor(size)) this.#evictFor(size);
+    if (!this.#hasSpaceFor(size)) return this.#discard(memory);
     this.#charge(size, 1);
     const sameSize = this.#bySize.get(size);
     if (sameSize === undefined) this.#bySize.set(size, [memory]);
     else sameSize.push(memory);
+  }
+
+  /** Evicts one buffer of another size. Otherwise one burst would fill the pool for good with a size that is not used again. */
+  #evictFor(size: number): void {
+    const needsSmall = size < MIN_POOLED_BYTES && this.#smallBytes + chargeOf(size) > this.#limitBytes / 2;
+    for (const [otherSize, buffers] of this.#bySize) {
+      const memory = otherSize === size || (needsSmall && otherSize >= MIN_POOLED_BYTES) ? undefined : buffers.pop();
+      if (memory === undefined) continue;
+      this.#charge(otherSize, -1);
+      return this.#discard(memory);
+    }
+  }
+
+  #discard(memory: Uint8Array): void {
+    if (memory.length >= MIN_POOLED_BYTES) this.#free(memory);
   }
 
   #hasSpaceFor(size: number): boolean {

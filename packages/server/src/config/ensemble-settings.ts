@@ -211,7 +211,7 @@ export const ensembleSettings = {
     form: "both",
     kind: integer({ min: 0, unit: "ms" }),
     default: "2000",
-    doc: "Longest time for which a member keeps a client's connection open while the leader changes. A third of the session timeout is the limit too. It applies while every voter has a value above 0. New connections wait for an election for as long. With 0, every leader change disconnects all clients, as in Apache ZooKeeper.",
+    doc: "Longest time for which a member keeps a client's connection open while the leader changes. A third of the session timeout is the limit too. It applies while every voter has a value above 0. During an election, a new connection also waits up to this time, instead of being refused. With 0, every leader change disconnects all clients, as in Apache ZooKeeper.",
     whenToChange:
       "Raise it if elections take longer, as between distant regions. Set it to 0 if clients must learn at once that their server has lost its quorum.",
   }),

@@ -184,3 +184,13 @@ test("connections from one IPv6 /64 count as one consumer, so a larger client at
   assert.deepEqual([normalClient.isClosed, bed.running.status().budget.shedCountOf("clients") > 0], [false, true]);
   await bed.stop();
 });
+
+test("a connection that is shed between two writes of one batch is closed, and both writes apply", async () => {
+  const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES });
+  const client = await bed.client();
+  await client.call(create("/big", { data: new Uint8Array(900_000) }));
+  client.sendBatch(create("/first"), ...times(20, () => getData("/big")), create("/second"));
+  await bed.clock.run(500);
+  assert.deepEqual([bed.running.status().budget.shedCountOf("clients"), client.isClosed], [1, true]);
+  assert.equal(await (await bed.client()).outcome(exists("/second")), "OK");
+});

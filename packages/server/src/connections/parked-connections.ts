@@ -43,13 +43,17 @@ export class ParkedConnections {
     return this.#waiting.has(connection);
   }
 
+  forget(connection: ClientConnection): void {
+    this.#waiting.delete(connection);
+  }
+
   /** Releases all parked connections, because the next term has started or the wait has timed out. */
   release(): void {
     this.#timer?.cancel();
     this.#timer = null;
     for (const connection of this.#waiting) {
       // A client that has given up may have resumed its session elsewhere. Its ConnectRequest would take the session back.
-      if (connection.state === "new" && !connection.receiveBuffer.hasEnded) this.#resume(connection);
+      if (!connection.receiveBuffer.hasEnded) this.#resume(connection);
     }
     this.#waiting.clear();
   }

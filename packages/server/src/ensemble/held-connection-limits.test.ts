@@ -120,6 +120,21 @@ test("the requests that a held connection will replay count towards the memory b
   await ensemble.end();
 });
 
+test("a rate limit does not count the replays of writes that it has admitted", async () => {
+  const { ensemble, leader, first, client } = await start({ settings: { "rateLimit.all": "10 writes" } });
+  ensemble.isolate(leader);
+  for (let sent = 0; sent < 40; sent++) {
+    client.send(setData("/", ""));
+    await ensemble.run(125);
+  }
+  await leader.kill();
+  ensemble.heal();
+  await ensemble.until("all writes are answered", () => client.replies.length === 40 || client.isClosed);
+  assert.deepEqual(new Set(client.replies.map(({ err }) => err)), new Set([0]));
+  assert.equal(first.peer.status().stats.requestsReplayed, 40);
+  await ensemble.end();
+});
+
 for (const { name, budgetBytes, limitMib } of [
   { name: "the output limit", budgetBytes: Number.POSITIVE_INFINITY, limitMib: 64 },
   { name: "the memory budget", budgetBytes: 8 * MIB, limitMib: 8 },

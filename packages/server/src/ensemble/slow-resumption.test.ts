@@ -1,4 +1,4 @@
-/** A resumption waits for a commit. That wait is the ensemble's, and must not count towards the session's timeout. */
+/** A resumption waits for a quorum, and its reads for a commit. That wait is the ensemble's, and must not count towards the session's timeout. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Ensemble } from "./testing/ensemble.ts";

@@ -16,7 +16,7 @@ export interface TrafficHost {
 
 /**
  * The extension point for per-request features: rate limits, sampling, tracing and per-namespace metrics. The `traffic`
- * module implements it. Without an implementation, each request costs only two checks for undefined.
+ * module implements it. Without an implementation, each request costs only three checks for undefined.
  */
 export interface TrafficMonitor {
   /** Whether clients may send trace context. */
@@ -28,11 +28,10 @@ export interface TrafficMonitor {
   beginTerm(host: TrafficHost): Read;
   /** Records the trace context of the next request, which has this xid. */
   traced(connection: ClientConnection, xid: number, traceParent: string): void;
-  /**
-   * Called before a request is executed, and may set its `refusal`. `reader` is at the start of the body and must be
-   * left there.
-   */
-  onRequest(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader, nowMs: number): void;
+  /** Charges a request to the rate limits, and may set its `refusal`. `reader` is as in `onRequest`. */
+  limitRate(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader, nowMs: number): void;
+  /** Called before a request is executed. `reader` is at the start of the body and must be left there. */
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader): void;
   /** Called immediately after the request's reply is written. */
   onResponse(request: PendingRequest, err: number, zxid: Zxid): void;
   /** Called after the tree has applied a transaction, except while the log is replayed. */

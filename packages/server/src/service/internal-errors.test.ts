@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InvariantError } from "@vivarium/core/base";
 import { CreateMode } from "@vivarium/core/protocol";
-import { create, exists, setData, trackStop } from "@vivarium/test-support";
+import { create, exists, setData, sync, trackStop } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
 const SEQUENTIAL = { mode: CreateMode.PERSISTENT_SEQUENTIAL };
@@ -40,4 +40,21 @@ test("an exception during shutdown still settles the stopped promise", async () 
   }
   assert.ok(ends.has("by the fault"));
   assert.ok(!ends.has("undefined"), "the stopped promise was never settled");
+});
+
+test("a write that waits behind a sync is not logged after an unexpected exception", async () => {
+  const bed = await TestBed.start();
+  const [client, other] = [await bed.client(), await bed.client()];
+  const end = trackStop(bed.running);
+  bed.disk.syncDelayMs = 100;
+  client.sendBatch(create("/before"), sync("/"), create("/after"));
+  await bed.clock.run(10);
+  bed.injectFault(1);
+  other.send(exists("/"));
+  await bed.clock.run(1000);
+  assert.ok(end.error instanceof InvariantError);
+  await bed.clock.runUntil(bed.running.stop().catch(() => {}));
+  bed.disk.syncDelayMs = 0;
+  await bed.start();
+  assert.equal(await (await bed.client()).outcome(exists("/after")), "NONODE");
 });

@@ -111,8 +111,11 @@ export class Traffic implements TrafficMonitor {
     this.#spans?.traced(connection, xid, traceParent);
   }
 
-  onRequest(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader, nowMs: number): void {
+  limitRate(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader, nowMs: number): void {
     this.#rates?.onRequest(connection, request, reader, nowMs);
+  }
+
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader): void {
     if (this.#hooks.length > 0) this.#runHooks(connection, request, reader);
   }
 

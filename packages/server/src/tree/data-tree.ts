@@ -65,7 +65,7 @@ export interface DataTreeOptions extends OwnerRules {
    * over. Default: a new object.
    */
   peakSize?: { bytes: number } | undefined;
-  /** Called after each transaction is applied, including replayed ones. */
+  /** Called after each transaction is applied, also while the log is loaded. */
   onApplied?: ((txn: Txn, tree: DataTree) => void) | undefined;
 }
 

@@ -14,7 +14,7 @@ export interface DrainOptions {
 
 /**
  * The first step of a handover. The members take no more writes, and the leader keeps committing until they have answered
- * those that they had taken. No client then has a request in progress when the term ends, so all connections can be held.
+ * those that they had taken. That keeps the clients whose requests the next term could not replay.
  *
  * Safety does not depend on it, and all writes wait meanwhile. So it waits only for voters, and only for half of its
  * timeout for one that does not answer a PING.

@@ -138,7 +138,7 @@ export type LearnerOutput =
   | { readonly type: "serve"; readonly epoch: number }
   /** Send PING back with this zxid and the sessions touched since the last one. */
   | { readonly type: "answerPing"; readonly zxid: Zxid }
-  /** `zxid` is that of the transaction which records the resumption, or -1. */
+  /** `zxid` is the transaction that the client's reads must follow, or -1. */
   | { readonly type: "revalidated"; readonly sessionId: bigint; readonly valid: boolean; readonly zxid: Zxid }
   /** The leader is about to hand over. Take no writes for `forMs`, and report `drained` once all requests are answered. */
   | { readonly type: "drain"; readonly forMs: number }

@@ -195,7 +195,7 @@ function withLostAcks(rng: Rng, swarm: SwarmOptions): SwarmOptions {
 }
 
 /**
- * Adds leader changes to some ensemble runs. Only an idle connection is held, and for at most a third of its session
+ * Adds leader changes to some ensemble runs. A connection is held for at most a third of its session
  * timeout. These runs therefore also get clients that pause, their longest sessions, and fast elections.
  */
 function withLeaderChanges(rng: Rng, swarm: SwarmOptions): SwarmOptions {

@@ -318,6 +318,7 @@ const replacedLeaders = [
 // Slow disks
 
 const SHORT_TIMEOUT_MS = 6000;
+const SESSION_TOUCH_BYTES = 12;
 
 const slowDisks = [
   { when: "all disks are slow", settings: [], slowIds: [1, 2, 3, 4] },
@@ -353,6 +354,52 @@ const slowDisks = [
     }),
   ),
 );
+
+const pingsBehindReads = [LEADER, FOLLOWER].map(
+  (member): Scenario => ({
+    about: [],
+    title: `a client resumes its session on ${member.name}, and pings behind a read that waits for a slow disk`,
+    async run() {
+      const { cluster, server } = await openWith(member);
+      const old = await cluster.rawSession(server, null, SHORT_TIMEOUT_MS);
+      slowDown(cluster);
+      const moved = await tryResuming(cluster, server, old, SHORT_TIMEOUT_MS);
+      moved.send(exists("/"));
+      await cluster.advance(SHORT_TIMEOUT_MS / 4);
+      moved.send(ping);
+      const replies = await awaitReplies(cluster, moved, 2);
+      assert.deepEqual(replies, ["#-2 OK", "#1 OK"], "the client hears from its server in time");
+      await cluster.assertConverges();
+    },
+  }),
+);
+
+const storm: Scenario = {
+  about: [],
+  title: "many sessions resume on a follower whose leader's packets are delayed",
+  async run() {
+    const { cluster, server } = await openWith(FOLLOWER, ["tickTime=2000"]);
+    const sessions: RawClient[] = [];
+    for (let count = 0; count < 50; count++) sessions.push(await cluster.rawSession(server));
+    const { leader } = cluster;
+    let listedBytes = 0;
+    cluster.startHoldingBefore(server, leader, ({ type, data }) => {
+      if (type === QuorumPacketType.PING) listedBytes += data?.length ?? 0;
+      return false;
+    });
+    // The other follower answers each PING round at once, so there is a round for each resumption.
+    cluster.partitionOneWay(leader, server);
+    for (const old of sessions) {
+      startResuming(cluster, server, old);
+      await cluster.advance(5);
+    }
+    cluster.sim.network.heal(leader.machine, server.machine);
+    await cluster.advance(SETTLE_MS);
+    const listings = listedBytes / SESSION_TOUCH_BYTES / sessions.length;
+    assert.ok(listings >= 1 && listings <= 4, `each session is reported a few times, and not ${listings} times`);
+    await cluster.assertConverges();
+  },
+};
 
 const READS_AFTER_BATCH: Mutant = {
   bug: "the reads wait for the end of the batch",
@@ -490,6 +537,15 @@ const refusals = [
       await cluster.waitUntilNotServing(server);
     },
   },
+  {
+    when: "whose disk has stalled",
+    setting: "syncLimit=5",
+    async endTerm(cluster: SimulatedCluster, server: ServerNode): Promise<void> {
+      cluster.disks.setSyncLatency(server, 5000, /log\./);
+      await cluster.write(cluster.leader, "/stalled");
+      await cluster.waitUntilNotServing(server);
+    },
+  },
 ].flatMap(({ when, setting, endTerm }) =>
   [LEADER, FOLLOWER].map(
     (member): Scenario => ({
@@ -539,6 +595,8 @@ export const scenarios: readonly Scenario[] = [
   ...lostEnds,
   ...replacedLeaders,
   ...slowDisks,
+  ...pingsBehindReads,
+  storm,
   ...pipelines,
   ...repeatedResumptions,
   ...elections,

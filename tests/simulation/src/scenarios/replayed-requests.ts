@@ -4,7 +4,15 @@
  */
 import assert from "node:assert/strict";
 import { FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
-import { ConnectRequest, ErrorCode, errorName, Perms, QuorumPacketType, zxidCounter } from "@vivarium/core/protocol";
+import {
+  ConnectRequest,
+  CreateMode,
+  ErrorCode,
+  errorName,
+  Perms,
+  QuorumPacketType,
+  zxidCounter,
+} from "@vivarium/core/protocol";
 import {
   auth,
   closeSession,
@@ -288,9 +296,9 @@ const lateApply: Edit = {
 
 /** The other ways to end a term before the last commits are applied are harder to time, and they hold connections. */
 const holdsBehindDisk: Edit = {
-  file: "ensemble/term/term-guards.ts",
-  from: "hasTimedOut: true",
-  to: "hasTimedOut: false",
+  file: "ensemble/term-cycle.ts",
+  from: "!this.#isDiskBehind",
+  to: "true",
 };
 
 /** Makes a follower leave because of its disk, in the turn in which the leader's answers to these requests arrive. */
@@ -331,7 +339,7 @@ const lastCommits: readonly Scenario[] = [
         also: [
           {
             file: "requests/committer.ts",
-            from: 'connection.close("the term ended before the reply to a write");',
+            from: 'connection.close("a write could not be answered");',
             to: "",
           },
           { file: "ensemble/learner/learner-path.ts", from: "this.#closeIfSkipped(waiting);", to: "" },
@@ -355,7 +363,7 @@ const lastCommits: readonly Scenario[] = [
       {
         bug: "the ended term completes the sync too",
         file: "requests/request-dispatcher.ts",
-        from: 'synced(connection, request) { if (request.state === "dropped") return;',
+        from: "synced(connection, request) { if (!connection.isServed) return;",
         to: "synced(connection, request) {",
         fails: IN_ORDER,
       },
@@ -476,6 +484,40 @@ const moves = [
   }),
 );
 
+const endedSession: Scenario = {
+  about: [],
+  title: "with local sessions, a global session ends while the replay of its write is delayed",
+  async run() {
+    const { cluster, member } = await openWith(1, ["localSessionsEnabled=true", "localSessionsUpgradingEnabled=true"]);
+    const { stats } = member.running.server;
+    const old = await cluster.rawSession(member);
+    await old.call(create("/lock", { mode: CreateMode.EPHEMERAL }));
+    delayOutput(cluster, member);
+    old.send(append("a"));
+    await loseLeader(cluster, member);
+    await cluster.until("a replay", () => stats.requestsReplayed > 0);
+    delayOutput(cluster, member);
+    const [, s2, s3] = cluster.firstThree;
+    cluster.start(s3);
+    await cluster.waitUntilServing(s3);
+    s2.running.server.closeSession(old.session.sessionId);
+    assert.deepEqual(await appended(cluster), []);
+    cluster.heal();
+    await cluster.advance(SETTLE_MS);
+    assert.deepEqual(await appended(cluster), [], "a write that its client has ruled out does not apply");
+    await cluster.assertConverges();
+  },
+  mutants: [
+    {
+      bug: "the leader takes the ended session for a local one",
+      file: "sessions/leader-session-check.ts",
+      from: "!inherited.has(sessionId)",
+      to: "true",
+      fails: RULED_OUT,
+    },
+  ],
+};
+
 // Requests that are not replayed
 
 const NOT_APPLIED = /the request does not take effect/;
@@ -531,7 +573,7 @@ const REFUSED_CASES: readonly RefusedCase[] = [
       {
         bug: "it is replayed again",
         file: "requests/request-dispatcher.ts",
-        from: "request.isReplayable = firstArrivedMs === undefined;",
+        from: "request.isReplayable = !isReplay;",
         to: "request.isReplayable = true;",
         fails: NOT_APPLIED,
       },
@@ -613,5 +655,6 @@ export const scenarios: readonly Scenario[] = [
   ...lastCommits,
   ...exhaustedCounters,
   ...moves,
+  endedSession,
   ...refusals,
 ];

@@ -176,7 +176,12 @@ export class ServingLeader {
     const checkSession: (write: OwnedWrite, isEphemeral: boolean) => number =
       local === null
         ? ({ sessionId, owner }) => sessions.check(sessionId, owner)
-        : leaderSessionCheck({ local, global: sessions, serverId: membership.id });
+        : leaderSessionCheck({
+            local,
+            global: sessions,
+            inherited: new Set(database.tree.sessions.keys()),
+            serverId: membership.id,
+          });
     return new LeaderPath(this.server, {
       crc32,
       sessions,

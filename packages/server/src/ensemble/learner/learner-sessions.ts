@@ -10,6 +10,7 @@ import {
 
 export interface LearnerSessionsOptions {
   readonly ids: SessionIds;
+  readonly tickTimeMs: number;
   /** Sends REVALIDATE to the leader. The response is passed to `revalidated`. */
   sendRevalidate(sessionId: bigint, timeoutMs: number): void;
   /** Calls `action` once the transactions that are committed so far are applied, and before any later one is. */
@@ -41,6 +42,8 @@ export class LearnerSessions implements SessionPolicy {
     bigint,
     { readonly timeoutMs: number; readonly callbacks: RevalidationCallback[] }
   >();
+  /** When a ping response lists the pending revalidations again. */
+  #nextListingMs = 0;
 
   constructor(options: LearnerSessionsOptions) {
     this.#options = options;
@@ -141,10 +144,14 @@ export class LearnerSessions implements SessionPolicy {
 
   /**
    * Returns the sessions touched since the last call, and those with a pending revalidation. A client cannot ping until
-   * its revalidation completes, and the leader's response may be queued behind large transactions.
+   * its revalidation completes, and the leader's response may be queued behind large transactions. Resumptions
+   * cause pings, so listing the pending ones in every response would take quadratic bandwidth.
    */
-  takeTouches(): { sessionId: bigint; timeOut: number }[] {
-    for (const [id, { timeoutMs }] of this.#pendingRevalidations) this.recordTouch(id, timeoutMs);
+  takeTouches(nowMs: number): { sessionId: bigint; timeOut: number }[] {
+    if (nowMs >= this.#nextListingMs) {
+      this.#nextListingMs = nowMs + this.#options.tickTimeMs / 4;
+      for (const [id, { timeoutMs }] of this.#pendingRevalidations) this.recordTouch(id, timeoutMs);
+    }
     const touches = Array.from(this.#touches, ([sessionId, timeOut]) => ({ sessionId, timeOut }));
     this.#touches.clear();
     return touches;

@@ -86,6 +86,7 @@ export class ServingLearner {
     this.#relayTimer = new SampledTimer(clock);
     this.#sessions = new LearnerSessions({
       ids: servers.sessionIds,
+      tickTimeMs: options.config.tickTimeMs,
       sendRevalidate: (sessionId, timeOut) => driver.input({ type: "revalidate", sessionId, timeOut }),
       whenApplied: (action) => this.server.committer.whenApplied(action),
     });
@@ -289,7 +290,7 @@ export class ServingLearner {
   onPing(zxid: Zxid): SessionTouch[] {
     this.#lag.onPing(zxid, this.server.lastZxid, this.server.nowMs);
     this.#observerPort?.creditStalls();
-    return this.#sessions.takeTouches();
+    return this.#sessions.takeTouches(this.server.nowMs);
   }
 
   /**

@@ -71,7 +71,7 @@ export interface EndOfTerm {
   readonly reload: boolean;
   /** The next leader, if it is known without an election. */
   readonly successor?: number;
-  /** Set if this server's syncLimit has run out or its disk is too far behind, so that it will not serve again soon. */
+  /** Set if this server's syncLimit has run out. */
   readonly hasTimedOut?: boolean;
   /** Set if the next term must ask the same leader for a snapshot. */
   readonly wantsSnapshot?: boolean;

@@ -190,7 +190,7 @@ export class Member {
     // The in-memory network has no TLS.
     const environment = { ...serverProcess, disk: this.disk, random, onApplied, handshakes: plainHandshakes };
     const starting = startServer({ config, logger: this.logs.logger, environment });
-    if (config.authProviders.length > 0) await untilSettledInRealTime(clock, starting);
+    if (config.authProviders.length > 0 || config.rateRules.length > 0) await untilSettledInRealTime(clock, starting);
     const peer = await clock.runUntil(starting);
     assert.ok(peer instanceof QuorumPeer);
     this.#process = { ...serverProcess, peer };
