@@ -8,11 +8,9 @@ import { ReadOnlyPath, type WriteGate } from "../requests/index.ts";
 import { type Database, type ServerEnvironment, ZooKeeperServer } from "../service/index.ts";
 import { SessionIds, type SessionPolicy, Sessions, SessionTracker, UnreachableSessions } from "../sessions/index.ts";
 import type { Membership } from "../zab/index.ts";
-import type { EnsembleSettings } from "./ensemble-settings.ts";
 
 export interface ServerFactoryOptions {
   readonly config: ServerConfig;
-  readonly settings: Pick<EnsembleSettings, "observerMasterPort">;
   readonly environment: ServerEnvironment;
   readonly logger: Logger;
   readonly stats: ServerStats;
@@ -30,6 +28,8 @@ interface TermOptions {
   readonly writeWindowBytes: number;
   /** Whether the leader accepts the protocol extensions' writes. */
   readonly hasCapableLeader: boolean;
+  /** Default false, as on a leader: it has logged each write that it has submitted, so it could replay none. */
+  readonly replaysWrites?: boolean;
   readonly writeGate?: WriteGate | undefined;
 }
 
@@ -90,7 +90,7 @@ export class ServerFactory {
     sessions: Sessions,
     { hasCapableLeader = false, ...options }: Partial<TermOptions> & { readonly isReadOnly?: boolean },
   ): ZooKeeperServer {
-    const { config, settings, environment, logger, stats, listener, auth, audit, database } = this.#options;
+    const { config, environment, logger, stats, listener, auth, audit, database } = this.#options;
     const { clock } = environment;
     const { tree } = database;
     sessions.local?.renew(clock.monotonicMs());
@@ -105,8 +105,6 @@ export class ServerFactory {
       stats,
       logger,
       sessions,
-      // An observer master and its observers are one owner, so the leader would accept a replay after a move between them.
-      replaysWrites: config.connectionHoldMs > 0 && settings.observerMasterPort === undefined,
       outcomes: database.outcomes,
       support: { hasCapableLeader, hasIncapableVoter: () => this.#options.hasVoterWithoutExtensions() },
       clusterId: () => this.#options.clusterId(),

@@ -239,7 +239,6 @@ const LOGGED_CASES: readonly LoggedCase[] = [
       await cluster.waitUntilNotServing(member);
       await cluster.advanceEpochWithout(member);
     },
-    mutants: [TXN_IGNORED],
   },
   {
     title: "a follower gets its client's write in a snapshot",
@@ -437,7 +436,7 @@ const moves = [
     targetId: 1,
     mutant: {
       bug: "a write is replayed behind an observer master",
-      file: "ensemble/server-factory.ts",
+      file: "ensemble/learner/serving-learner.ts",
       from: "settings.observerMasterPort === undefined",
       to: "true",
     },

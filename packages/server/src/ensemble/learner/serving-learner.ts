@@ -79,20 +79,22 @@ export class ServingLearner {
   #isExactDue = false;
 
   constructor(options: ServingLearnerOptions) {
-    const { environment, stats, servers, limits, cxids, machine, driver } = options;
+    const { config, settings, environment, stats, servers, limits, cxids, machine, driver } = options;
     const { clock } = environment;
     this.#options = options;
     this.#flushTimes = new FlushTimes(stats);
     this.#relayTimer = new SampledTimer(clock);
     this.#sessions = new LearnerSessions({
       ids: servers.sessionIds,
-      tickTimeMs: options.config.tickTimeMs,
+      tickTimeMs: config.tickTimeMs,
       sendRevalidate: (sessionId, timeOut) => driver.input({ type: "revalidate", sessionId, timeOut }),
       whenApplied: (action) => this.server.committer.whenApplied(action),
     });
     const server = servers.forTerm(machine.epoch, this.#sessions, {
       writeWindowBytes: limits.writeWindowBytes,
       hasCapableLeader: this.#hasCapableLeader,
+      // An observer master and its observers are one owner, so the leader would accept a replay after a move between them.
+      replaysWrites: config.connectionHoldMs > 0 && settings.observerMasterPort === undefined,
     });
     this.server = server;
     this.failover = this.#newFailover();
