@@ -58,18 +58,19 @@ test("idle small buffers leave half of the limit to large ones", () => {
   assert.equal(pool.acquire(1 << 19), large);
 });
 
-for (const { burstBytes, laterBytes } of [
-  { burstBytes: 32, laterBytes: 1024 },
-  { burstBytes: 65_536, laterBytes: 1024 },
-  { burstBytes: 8192, laterBytes: 65_536 },
-]) {
-  test(`a pool that buffers of ${burstBytes} bytes have filled comes to reuse one of ${laterBytes} bytes`, () => {
+for (const burstBytes of [32, 65_536]) {
+  test(`a pool that buffers of ${burstBytes} bytes have filled goes on reusing small buffers of two other sizes`, () => {
     const pool = new BufferPool(1 << 20, undefined, 16);
+    const useBoth = (): Uint8Array[] => {
+      const buffers = [pool.acquire(64), pool.acquire(1024)];
+      for (const memory of buffers) pool.release(memory);
+      return buffers;
+    };
+    useBoth();
+    const inUse = [pool.acquire(64), pool.acquire(1024)];
     for (const memory of Array.from({ length: 1000 }, () => pool.acquire(burstBytes))) pool.release(memory);
-    for (let use = 0; use < 8; use++) pool.release(pool.acquire(laterBytes));
-    const memory = pool.acquire(laterBytes);
-    pool.release(memory);
-    assert.equal(pool.acquire(laterBytes), memory);
+    for (const memory of inUse) pool.release(memory);
+    assert.ok(useBoth().every((memory) => inUse.includes(memory)));
     assert.ok(pool.bytes <= 1 << 20);
   });
 }

@@ -49,7 +49,7 @@ export class BufferPool {
     markFreed(memory);
     const size = memory.length;
     if (size < this.#minBytes || size !== pooledSize(size, this.#minBytes)) return;
-    if (!this.#hasSpaceFor(size)) this.#evictFor(size);
+    if (size < MIN_POOLED_BYTES && !this.#hasSpaceFor(size)) this.#evictOtherSizes(size);
     if (!this.#hasSpaceFor(size)) return this.#discard(memory);
     this.#charge(size, 1);
     const sameSize = this.#bySize.get(size);
@@ -57,14 +57,14 @@ export class BufferPool {
     else sameSize.push(memory);
   }
 
-  /** Evicts one buffer of another size. Otherwise one burst would fill the pool for good with a size that is not used again. */
-  #evictFor(size: number): void {
-    const needsSmall = size < MIN_POOLED_BYTES && this.#smallBytes + chargeOf(size) > this.#limitBytes / 2;
+  /** Without this, one burst of another size would keep small buffers out of the pool for good. */
+  #evictOtherSizes(size: number): void {
+    const isSmallShareFull = this.#smallBytes + chargeOf(size) > this.#limitBytes / 2;
     for (const [otherSize, buffers] of this.#bySize) {
-      const memory = otherSize === size || (needsSmall && otherSize >= MIN_POOLED_BYTES) ? undefined : buffers.pop();
-      if (memory === undefined) continue;
-      this.#charge(otherSize, -1);
-      return this.#discard(memory);
+      if (otherSize === size || (isSmallShareFull && otherSize >= MIN_POOLED_BYTES)) continue;
+      this.#bySize.delete(otherSize);
+      this.#charge(otherSize, -buffers.length);
+      for (const memory of buffers) this.#discard(memory);
     }
   }
 
@@ -77,7 +77,7 @@ export class BufferPool {
     return size >= MIN_POOLED_BYTES || this.#smallBytes + chargeOf(size) <= this.#limitBytes / 2;
   }
 
-  /** @param count 1 for a buffer that enters the pool, and -1 for one that leaves it */
+  /** @param count the number of buffers that enter the pool; negative if they leave it */
   #charge(size: number, count: number): void {
     this.#bytes += count * chargeOf(size);
     if (size < MIN_POOLED_BYTES) this.#smallBytes += count * chargeOf(size);

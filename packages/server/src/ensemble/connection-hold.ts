@@ -5,22 +5,13 @@ import type { NotKeptReason } from "../metrics/index.ts";
 import type { ZooKeeperServer } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
 import type { ElectionDriver } from "./election/election-driver.ts";
-import type { Term } from "./term/term.ts";
+import type { EndOfTerm, Term } from "./term/term.ts";
 
 export interface ConnectionHoldOptions {
   readonly config: Pick<ServerConfig, "connectionHoldMs" | "leaderTransferTimeoutMs">;
   readonly membership: Membership;
   readonly listener: ClientListener;
   readonly election: Pick<ElectionDriver, "hasAnnounced" | "hasHeardFrom" | "poll">;
-}
-
-/** What the end of a term means for the next one. */
-interface Prospects {
-  /** Whether the term has served. Attempts that fail do not prolong the wait of new connections. */
-  readonly isEstablished: boolean;
-  /** False if this member is probably cut off, or must wait for its disk. */
-  readonly mayServeSoon: boolean;
-  readonly isHandover: boolean;
 }
 
 /**
@@ -55,18 +46,21 @@ export class ConnectionHold {
   /**
    * Ends the service of a term, and makes new connections wait for the next one. Connections that are still held from an
    * earlier term keep their deadlines.
+   *
+   * @param isEstablished whether the term has served. Attempts that fail do not prolong the wait of new connections.
    */
-  onTermEnded(term: Term, { isEstablished, mayServeSoon, isHandover }: Prospects): void {
+  onTermEnded(term: Term, end: EndOfTerm, isEstablished: boolean): void {
     const { listener, config } = this.#options;
-    listener.suspendService("this server has lost its quorum", this.#holdFor(term, mayServeSoon));
-    const waitMs = Math.max(isEstablished ? config.connectionHoldMs : 0, isHandover ? HANDOVER_PARK_MS : 0);
-    if (!mayServeSoon) listener.stopAwaitingSuccessor();
+    listener.suspendService("this server has lost its quorum", this.#holdFor(term, end));
+    const electionMs = isEstablished ? config.connectionHoldMs : 0;
+    const waitMs = Math.max(electionMs, end.successor === undefined ? 0 : HANDOVER_PARK_MS);
+    if (end.hasTimedOut) listener.stopAwaitingSuccessor();
     else if (waitMs > 0) listener.awaitSuccessor(waitMs);
   }
 
-  #holdFor({ epoch, leaderCapabilities }: Term, mayServeSoon: boolean): EndedTerm | NotKeptReason {
+  #holdFor({ epoch, leaderCapabilities }: Term, end: EndOfTerm): EndedTerm | NotKeptReason {
     if (!this.#isPossible || (leaderCapabilities & Capability.heldConnections) === 0) return "unsupported";
-    if (!mayServeSoon) return "sync_limit";
+    if (end.hasTimedOut) return "sync_limit";
     return { epoch, leaderCapabilities, holdMs: this.#options.config.connectionHoldMs };
   }
 

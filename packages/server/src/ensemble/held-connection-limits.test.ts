@@ -135,6 +135,18 @@ test("a rate limit does not count the replays of writes that it has admitted", a
   await ensemble.end();
 });
 
+test("a write that a rate limit has refused is not replayed", async () => {
+  const { ensemble, leader, first, client } = await start({ settings: { "rateLimit.all": "10 writes" } });
+  ensemble.isolate(leader);
+  client.sendBatch(...Array(100).fill(setData("/", "")));
+  await ensemble.run(3000);
+  await leader.kill();
+  ensemble.heal();
+  await ensemble.until("the connection is closed", () => client.isClosed);
+  assert.deepEqual(countsOf(first), { busy: 1 });
+  await ensemble.end();
+});
+
 for (const { name, budgetBytes, limitMib } of [
   { name: "the output limit", budgetBytes: Number.POSITIVE_INFINITY, limitMib: 64 },
   { name: "the memory budget", budgetBytes: 8 * MIB, limitMib: 8 },

@@ -78,7 +78,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "reads do not wait for their session's own writes",
         file: "requests/request-dispatcher.ts",
-        from: "type !== OpCode.sync && isNextToAnswer(connection, type)",
+        from: "type !== OpCode.sync && this.#isNextToAnswer(connection, type)",
         to: "type !== OpCode.sync",
         fails: /replies arrive in request order/,
       },

@@ -364,8 +364,8 @@ const pingsBehindReads = [LEADER, FOLLOWER].map(
       const old = await cluster.rawSession(server, null, SHORT_TIMEOUT_MS);
       slowDown(cluster);
       const moved = await tryResuming(cluster, server, old, SHORT_TIMEOUT_MS);
-      moved.send(exists("/"));
       await cluster.advance(SHORT_TIMEOUT_MS / 4);
+      moved.send(exists("/"));
       moved.send(ping);
       const replies = await awaitReplies(cluster, moved, 2);
       assert.deepEqual(replies, ["#-2 OK", "#1 OK"], "the client hears from its server in time");
@@ -538,11 +538,11 @@ const refusals = [
     },
   },
   {
-    when: "whose disk has stalled",
-    setting: "syncLimit=5",
+    when: "whose disk is too far behind",
+    setting: "maxUnflushedBytes=16384",
     async endTerm(cluster: SimulatedCluster, server: ServerNode): Promise<void> {
       cluster.disks.setSyncLatency(server, 5000, /log\./);
-      await cluster.write(cluster.leader, "/stalled");
+      (await cluster.rawSession(cluster.leader)).send(create("/large", { data: new Uint8Array(16_384) }));
       await cluster.waitUntilNotServing(server);
     },
   },

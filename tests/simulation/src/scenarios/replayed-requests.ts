@@ -295,9 +295,9 @@ const lateApply: Edit = {
 
 /** The other ways to end a term before the last commits are applied are harder to time, and they hold connections. */
 const holdsBehindDisk: Edit = {
-  file: "ensemble/term-cycle.ts",
-  from: "!this.#isDiskBehind",
-  to: "true",
+  file: "ensemble/term/term-guards.ts",
+  from: "hasTimedOut: true",
+  to: "hasTimedOut: false",
 };
 
 /** Makes a follower leave because of its disk, in the turn in which the leader's answers to these requests arrive. */

@@ -54,5 +54,5 @@ export function watchTerm(
 export function leaveIfDiskIsBehind(term: Pick<TermOptions, "memberLog" | "config" | "endTerm">): void {
   const { memberLog, config, endTerm } = term;
   if (memberLog.unflushedBytes <= config.maxUnflushedBytes) return;
-  endTerm({ reason: "this server's disk is behind by more than maxUnflushedBytes", reload: false });
+  endTerm({ reason: "this server's disk is behind by more than maxUnflushedBytes", reload: false, hasTimedOut: true });
 }

@@ -71,7 +71,7 @@ export interface EndOfTerm {
   readonly reload: boolean;
   /** The next leader, if it is known without an election. */
   readonly successor?: number;
-  /** Set if this server's syncLimit has run out. */
+  /** Set if this server's syncLimit has run out, or it has ended the term because of its disk. It will not serve again soon. */
   readonly hasTimedOut?: boolean;
   /** Set if the next term must ask the same leader for a snapshot. */
   readonly wantsSnapshot?: boolean;
