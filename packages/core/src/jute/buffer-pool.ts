@@ -65,6 +65,7 @@ export class BufferPool {
       this.#bySize.delete(otherSize);
       this.#charge(otherSize, -buffers.length);
       for (const memory of buffers) this.#discard(memory);
+      if (!isSmallShareFull && this.#hasSpaceFor(size)) return;
     }
   }
 

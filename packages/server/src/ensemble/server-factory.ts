@@ -28,7 +28,7 @@ interface TermOptions {
   readonly writeWindowBytes: number;
   /** Whether the leader accepts the protocol extensions' writes. */
   readonly hasCapableLeader: boolean;
-  /** Default false, as on a leader: it has logged each write that it has submitted, so it could replay none. */
+  /** Default false, as on a leader, which almost always logs a write as soon as it submits it. */
   readonly replaysWrites?: boolean;
   readonly writeGate?: WriteGate | undefined;
 }
