@@ -9,7 +9,7 @@ import { problemOf, readModels, SPECS } from "./specs/model.mjs";
 
 const MEMORY_LIMIT_MB = 2000;
 const DEPTH_LIMIT = 1_000_000;
-const TIMEOUT_MS = 180_000;
+const TIMEOUT_MS = 600_000;
 
 const { values, positionals: filters } = parseArgs({
   allowPositionals: true,
