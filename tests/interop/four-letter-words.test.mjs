@@ -62,6 +62,7 @@ const vivariumOnlyMetrics = [
   "stored_config_version",
   "fast_failover",
   "connections_kept_count",
+  "requests_replayed_count",
   "cluster_id",
   "cluster_id_state",
 ].map((name) => `zk_${name}`);
