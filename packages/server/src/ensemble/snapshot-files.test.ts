@@ -228,6 +228,27 @@ for (const [problem, damage] of UNREACHABLE_TARGETS) {
   });
 }
 
+for (const [problem, damage] of UNREACHABLE_TARGETS) {
+  test(`a member with ${problem} also gets the snapshot if its vote is restricted`, async () => {
+    const ensemble = await ensembleWithData();
+    const member = await logUncommitted(ensemble);
+    await member.start();
+    await ensemble.clock.runUntil(member.peer.database.takeSnapshot());
+    await member.stop();
+    damage(member);
+    member.disk.setContent("/data/version-2/voteRestriction", Uint8Array.of(0));
+    for (const peer of ensemble.members) if (peer !== member) await peer.start();
+    await ensemble.waitUntilServing();
+    await member.start();
+    await ensemble.assertConverged();
+    assert.ok(member.logs.records.some(({ fields }) => fields["state"] === "observing"));
+    assert.ok(member.logs.records.some(({ fields }) => `${fields["reason"]}`.includes("asks for a snapshot")));
+    await assertServes(ensemble, member, PATHS);
+    assert.equal(await (await ensemble.client(member)).outcome(exists("/uncommitted")), "NONODE");
+    await ensemble.end();
+  });
+}
+
 /** A stopped follower with autopurge, five snapshots that one log each follows, and a full disk. */
 async function followerWithFullDisk(): Promise<{ ensemble: Ensemble; member: Member }> {
   const ensemble = await ensembleWithData({ settings: { dataLogDir: "/logs", "repair.automatic": false } });

@@ -28,10 +28,10 @@ export interface LearnerOptions {
   /** Whether the driver handles `verifyLeader`. Default: the learner follows any leader without verification. */
   readonly verifiesLeader?: boolean;
   /**
-   * Whether to claim no history in ACKEPOCH, which makes any leader send a snapshot. It applies only if the learner has
-   * accepted the leader's epoch before, so a new leader's discovery always sees the real history. Default: false.
+   * The epoch of a leader whose TRUNC this server could not carry out. In that epoch, ACKEPOCH claims no history, which
+   * makes any leader send a snapshot. That leader has seen the real history already, and every other leader still does.
    */
-  readonly wantsSnapshot?: boolean;
+  readonly snapshotEpoch?: number | undefined;
 }
 
 /**

@@ -319,12 +319,14 @@ export class Learner {
   }
 
   #acceptEpoch(): void {
-    const { acceptedEpoch, lastZxid, wantsSnapshot } = this.#options;
+    const { acceptedEpoch, snapshotEpoch } = this.#options;
     const epoch = this.#epoch;
     this.#phase = LearnerPhase.accepted;
+    // Under an alias, `acceptedEpoch` is only a lower bound, so it does not show that this epoch was accepted before.
+    if (epoch === snapshotEpoch) return this.#ackEpoch(-1, -1);
     // The learner had already accepted this epoch. It may follow, but sends -1 so that the leader does not count its
     // ACKEPOCH.
-    if (epoch === acceptedEpoch) return this.#ackEpoch(-1, wantsSnapshot ? -1 : lastZxid);
+    if (epoch === acceptedEpoch) return this.#ackEpoch(-1);
     this.#outputs.push({ type: "storeAcceptedEpoch", epoch });
     // ACKEPOCH promises to reject older leaders, so it waits until the epoch is durable (ZOOKEEPER-335, ZOOKEEPER-1081).
     this.#busy = "acceptedEpochStored";

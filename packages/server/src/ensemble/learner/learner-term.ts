@@ -52,8 +52,8 @@ export interface LearnerTermOptions extends TermOptions {
   readonly role: Role;
   /** Set if this term only copies the data for a repair or a join. The role is then observer, and no client is served. */
   readonly repair: Repair | null;
-  /** See `LearnerOptions.wantsSnapshot`. */
-  readonly wantsSnapshot: boolean;
+  /** See `LearnerOptions.snapshotEpoch`. */
+  readonly snapshotEpoch: number | undefined;
   /** The confirmed cluster ID that the leader is expected to have, if it is known. */
   readonly electedCluster: ClusterId | undefined;
   readonly cxids: ForwardedCxids;
@@ -137,7 +137,7 @@ export class LearnerTerm implements Term {
       maxEpoch: peer.identity.maxEpoch(vote.peerEpoch),
       electedCluster: peer.electedCluster,
       verifiesLeader: true,
-      wantsSnapshot: peer.wantsSnapshot,
+      snapshotEpoch: peer.snapshotEpoch,
     });
     this.#driver = new MachineDriver<LearnerInput, LearnerOutput>({
       machine: this.#machine,

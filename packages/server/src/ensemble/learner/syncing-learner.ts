@@ -86,13 +86,13 @@ export class SyncingLearner {
   }
 
   #truncate(zxid: Zxid): void {
-    const { database, work, input, endTerm, vote, termination } = this.#options;
+    const { database, machine, work, input, endTerm, vote, termination } = this.#options;
     work.track(database.truncate(zxid), {
       done: (isTruncated) => {
         if (isTruncated) return input({ type: "truncated", zxid: database.tree.lastProcessedZxid });
         const reason = `this server cannot go back to 0x${zxidHex(zxid)} from its own files, so it asks for a snapshot`;
         // Reconnect without an election, which would find no leader if the leader needs this server for its quorum.
-        endTerm({ reason, reload: false, wantsSnapshot: true, successor: vote.leader });
+        endTerm({ reason, reload: false, snapshotEpoch: machine.epoch, successor: vote.leader });
       },
       failed: (error) => {
         if (!(error instanceof DamagedDataError)) return termination.fail("the log cannot be truncated", error);

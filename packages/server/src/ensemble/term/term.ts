@@ -73,8 +73,8 @@ export interface EndOfTerm {
   readonly successor?: number;
   /** Set if this server's syncLimit has run out, or it has ended the term because of its disk. It will not serve again soon. */
   readonly hasTimedOut?: boolean;
-  /** Set if the next term must ask the same leader for a snapshot. */
-  readonly wantsSnapshot?: boolean;
+  /** This term's epoch, if the next term must ask the same leader for a snapshot. */
+  readonly snapshotEpoch?: number;
   /** Set if the term found that this server's files are damaged. */
   readonly damage?: DamagedDataError;
   /** Set if a damaged member has found an established leader of its cluster, so that it may move its files. */
