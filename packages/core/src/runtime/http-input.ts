@@ -1,8 +1,9 @@
 /**
- * Bounds the input that an HTTP connection can hold, whatever its client sends and whatever its handler reads.
+ * Bounds the memory and the time that the input of an HTTP connection can take, whatever its client sends and whatever its
+ * handler reads.
  *
- *   socket ─► unparsed input ─► parser ─► at most two unfinished requests ─► unread body ─► handler
- *             (one buffer)                                                   (one buffer each)
+ *   socket ─► unparsed input ─► input queue ─► parser ─► at most two unfinished requests ─► unread body ─► handler
+ *             (one buffer)                                                                  (one buffer each)
  *
  * The limits apply below the "request" event and do not depend on headers. Node.js answers some requests without that event,
  * and the headers that it reports may be incomplete.
@@ -11,6 +12,7 @@ import { type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { invariant, type MemoryAccount, type MemoryBudget, type MemoryKind } from "../base/index.ts";
 import { clientKeyOf } from "./http-client-key.ts";
+import type { InputQueue } from "./input-queue.ts";
 import type { LogThrottle } from "./log/index.ts";
 import { UnreadInput } from "./unread-input.ts";
 
@@ -25,7 +27,7 @@ const MAX_UNFINISHED = 2;
  */
 const PARSER_CHUNK_BYTES = 1 << 10;
 /** A paused socket delivers at most the rest of one read of 64 KiB, and with TLS a record that began in the previous read. */
-const UNPARSED_LIMITS = { maxChunkBytes: PARSER_CHUNK_BYTES, pauseBytes: 1, maxBytes: 128 << 10 };
+const UNPARSED_LIMITS = { maxChunkBytes: PARSER_CHUNK_BYTES, pauseBytes: 4 << 10, maxBytes: 128 << 10 };
 const BODY_LIMITS = { pauseBytes: 16 << 10, maxBytes: 24 << 10 };
 /** The most that a request holds besides its unread body: 16 KiB each of headers and trailers, and their objects. */
 const WAITING_REQUEST_BYTES = 64 << 10;
@@ -34,6 +36,8 @@ export interface HttpInputOptions {
   readonly budget: MemoryBudget;
   readonly memoryKind: MemoryKind;
   readonly log: LogThrottle;
+  /** The port's queue, in which each chunk waits for the parser. */
+  readonly queue: InputQueue;
 }
 
 const inputs = new WeakMap<Socket, HttpInput>();
@@ -68,7 +72,9 @@ class HttpInput {
     this.#socket = socket;
     this.#options = options;
     splitBufferedInput(socket);
-    UnreadInput.attachTo(socket, { ...UNPARSED_LIMITS, onResize: this.#newCharge() });
+    const address = clientKeyOf(socket.remoteAddress ?? "");
+    const awaitTurn = (step: () => void) => options.queue.push(address, step);
+    UnreadInput.attachTo(socket, { ...UNPARSED_LIMITS, awaitTurn, onResize: this.#newCharge() });
   }
 
   add(request: IncomingMessage, response: ServerResponse): void {
@@ -115,7 +121,7 @@ class HttpInput {
   }
 }
 
-/** Splits what the socket has received before it reached the HTTP server, as on a port that accepts both HTTP and HTTPS. */
+/** Splits what a TLS socket has received while its client's certificate was being verified. */
 function splitBufferedInput(socket: Socket): void {
   if (socket.readableLength === 0) return;
   const input: Buffer = socket.read();

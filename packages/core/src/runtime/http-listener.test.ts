@@ -4,7 +4,7 @@ import { EventEmitter, once } from "node:events";
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { needsLinux, stepsPerAccept } from "@vivarium/test-support";
+import { needsLinux, slowSteps, stepsPerAccept } from "@vivarium/test-support";
 import { MemoryBudget } from "../base/index.ts";
 import { yieldToEventLoop } from "./accept-priority.ts";
 import { type HttpListenOptions, listenForHttp } from "./http-listener.ts";
@@ -79,11 +79,11 @@ for (const [allowsHalfClose, expected] of [
 
 test("a request is not started after its connection has closed", async (t) => {
   let started = 0;
-  const socket = await connectTo(t, (_, response) => response.end(`${++started}`));
-  socket.write(REQUEST);
-  await once(socket, "data");
-  socket.write(`${REQUEST}not HTTP\r\n\r\n`);
-  await once(socket, "close");
+  const socket = await connectTo(t, (request, response) => {
+    response.end(`${++started}`, () => request.socket.destroy());
+  });
+  socket.resume().write(`${REQUEST}${REQUEST}`);
+  await closingOf(socket);
   await yieldToEventLoop();
   assert.equal(started, 1);
 });
@@ -231,4 +231,18 @@ test("an unread body is discarded after the response, and the connection can the
     assert.match(String(await once(socket, "data")), /done$/);
   }
   assert.equal(budget.usedBytes, 0);
+});
+
+test("a body of one-byte chunks is parsed over many turns", async (t) => {
+  const steps = slowSteps(t, 0.1);
+  const socket = await connectTo(t, (request, response) => {
+    request.on("data", (chunk: Buffer) => {
+      for (const _byte of chunk) steps.take();
+    });
+    request.on("end", () => response.end(`${steps.take() - 1}`));
+  });
+  socket.write(head(CHUNKED) + tinyChunks(20_000));
+  assert.match(`${await once(socket, "data")}`, /20000$/);
+  // The parser gets 1 KiB at a time.
+  assert.ok(steps.mostPerTurn < 400, `${steps.mostPerTurn} chunks in one turn`);
 });

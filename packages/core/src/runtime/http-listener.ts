@@ -10,6 +10,7 @@ import type { Duplex } from "node:stream";
 import type { MemoryBudget, MemoryKind } from "../base/index.ts";
 import { acceptPriority } from "./accept-priority.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
+import { clientKeyOf } from "./http-client-key.ts";
 import { ConnectionPool, type ConnectionPoolOptions } from "./http-connection-pool.ts";
 import {
   type BrowserPolicy,
@@ -21,6 +22,7 @@ import {
   refuseUnknownHost,
   refuseUnknownOrigin,
 } from "./http-csrf-protection.ts";
+import { InputQueue } from "./input-queue.ts";
 import { type Logger, LogThrottle } from "./log/index.ts";
 import type { ListenOptions } from "./network.ts";
 import { NodeClock } from "./node-clock.ts";
@@ -91,7 +93,9 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
   const { createServer, STATUS_CODES } = await import("node:http");
   const { CountedResponse, limitInput } = await import("./http-input.ts");
   const { port, logger } = options;
-  const log = new LogThrottle({ logger, clock: new NodeClock() });
+  const clock = new NodeClock();
+  const log = new LogThrottle({ logger, clock });
+  const queue = new InputQueue(clock);
   const onError = (error: Error) => log.warn("could not accept a connection for HTTP", { port, error });
   const host = await listeningAddress(options.host);
   const policy: BrowserPolicy = {
@@ -103,16 +107,13 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
   const problemOf = ({ status, detail }: HttpRefusal) =>
     JSON.stringify({ title: STATUS_CODES[status], status, detail });
 
-  const respond = deferLaterRequests((request, response) => {
+  const serve: RequestListener = (request, response) => {
+    connections.track(request, response);
     for (const [name, value] of DEFENSIVE_HEADERS) response.setHeader(name, value);
     const refusal = refusalOf(request, policy, options);
     if (refusal === undefined) return options.handle(request, response);
     response.writeHead(refusal.status, { "content-type": "application/problem+json", "cache-control": "no-store" });
     response.end(problemOf(refusal));
-  });
-  const serve: RequestListener = (request, response) => {
-    connections.track(request, response);
-    respond(request, response);
   };
   const server = createServer(
     {
@@ -123,12 +124,12 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
       requireHostHeader: false,
       ServerResponse: CountedResponse,
     },
-    oneAtATime(serve),
+    oneAtATime(serve, queue),
   );
   // Some versions of Node.js silently drop further headers. The additional one shows that a request has too many.
   server.maxHeadersCount = MAX_HEADERS + 1;
   if (options.allowsHalfClose) answerAfterHalfClose(server);
-  limitInput(server, { budget: options.budget, memoryKind: options.memoryKind, log });
+  limitInput(server, { budget: options.budget, memoryKind: options.memoryKind, log, queue });
   server.on("clientError", ({ code = "", message }: NodeJS.ErrnoException, socket: Duplex) => {
     const refusal = PARSE_ERRORS[code] ?? { status: 400, detail: `This is not HTTP/1.1. ${message}.` };
     const body = problemOf(refusal);
@@ -191,37 +192,21 @@ function refusalOf(
 }
 
 /** Starts a request only after the previous response on its connection has been sent. Node.js would start it at once. */
-function oneAtATime(listener: RequestListener): RequestListener {
+function oneAtATime(listener: RequestListener, queue: InputQueue): RequestListener {
   return (request, response) => {
     if (response.socket !== null) return listener(request, response);
-    // Wait for a microtask, because Node.js has not yet finished assigning the socket to this response.
-    response.once("socket", () => queueMicrotask(() => listener(request, response)));
+    const { socket } = request;
+    const start = (): void => {
+      // A handler releases its resources at the "close" event, which may have passed.
+      if (!socket.destroyed) listener(request, response);
+    };
+    response.once("socket", () => queue.push(clientKeyOf(socket.remoteAddress ?? ""), start));
   };
 }
 
 function announcesBody({ headers }: IncomingMessage): boolean {
   const { "content-length": length = "0", "transfer-encoding": encoding } = headers;
   return length !== "0" || encoding !== undefined;
-}
-
-/**
- * Defers the requests on a reused connection, so that busy clients cannot keep new connections from being accepted.
- * A connection's first request starts at once: a script may half-close after it, which ends the connection
- * unless `allowsHalfClose` is set.
- */
-function deferLaterRequests(listener: RequestListener): RequestListener {
-  const usedSockets = new WeakSet<Socket>();
-  return (request, response) => {
-    const { socket } = request;
-    if (!usedSockets.has(socket)) {
-      usedSockets.add(socket);
-      return listener(request, response);
-    }
-    acceptPriority.defer(() => {
-      // A handler releases its resources at the "close" event, which may have passed.
-      if (!socket.destroyed) listener(request, response);
-    });
-  };
 }
 
 interface PooledConnection {

@@ -52,6 +52,7 @@ export { clientKeyOf } from "./http-client-key.ts";
 export { isSameOrigin } from "./http-csrf-protection.ts";
 export { type HttpListener, type HttpListenOptions, hasUnknownHost, listenForHttp } from "./http-listener.ts";
 export { type CallerOrigin, InProcessNetwork } from "./in-process-network.ts";
+export { InputQueue, RestGroup } from "./input-queue.ts";
 export { type IoThreadContext, type IoThreadServices, runIoThread } from "./io-threads/run-io-thread.ts";
 export { threadHandshake } from "./io-threads/thread-handshake.ts";
 export { ThreadedNetwork, type ThreadedNetworkOptions } from "./io-threads/threaded-network.ts";
@@ -82,6 +83,7 @@ export { preserveClientChains, setNodeInternalsEnabled } from "./node-internals.
 export { canSharePort, NodeNetwork, NodeTlsNetwork, type TlsOptions } from "./node-network.ts";
 export { NodeRandom } from "./node-random.ts";
 export { renameWithRetry } from "./node-rename.ts";
+export { type InputReader, PacedInput } from "./paced-input.ts";
 export type { Random } from "./random.ts";
 export { SeededRandom } from "./seeded-random.ts";
 export { nextTurn } from "./system-timers.ts";

@@ -28,10 +28,16 @@ export interface StartTls {
   /**
    * Wraps the socket in TLS, and calls `onSecure` when the handshake completes. Returns the TLS socket, or null if it is not
    * available yet. In that case it passes the socket to `attach` later, before `onSecure` or with the handshake's error.
+   *
+   * With zero-copy reads, the chunks that the socket passes to its `push` method are borrowed.
    */
-  wrap(socket: Socket, onSecure: () => void, attach: (secured: Socket, error: Error | null) => void): Socket | null;
-  /** Bytes of the TLS handshake that were already read from the connection. */
-  readonly received?: Uint8Array;
+  wrap(socket: Socket, onSecure: () => void, attach: (layer: TlsLayer, error: Error | null) => void): Socket | null;
+}
+
+/** The TLS socket of an accepted connection, and the stream that carries its ciphertext. */
+export interface TlsLayer {
+  readonly secured: Socket;
+  readonly transport: { readonly heldBytes: number };
 }
 
 /**
@@ -51,7 +57,8 @@ export interface Connection {
   readonly bufferedBytes: number;
   /**
    * The memory that the connection holds besides the caller's buffers: input that it read ahead while paused, and its
-   * own copy of buffered output. It can grow without a callback. Only the connections of I/O threads have it.
+   * own copy of buffered output. It can grow without a callback. Only accepted TLS connections, and the connections of
+   * I/O threads, hold any.
    */
   readonly heldBytes?: number;
   /** Whether `bufferedBytes` wait for an I/O thread, and not for the peer to read. */
@@ -130,6 +137,11 @@ export interface ListenOptions {
    * memory is reused as soon as the callback returns, so the callback must copy anything that it keeps. Default false.
    */
   zeroCopyReads?: boolean;
+  /**
+   * Limits the time that one event-loop turn spends in `onData`, for all connections together. A chunk that does not fit
+   * is delivered in a later turn. For protocols that have no such limit themselves. Default false.
+   */
+  pacesInput?: boolean;
   /**
    * How long the event loop busy-polls after input before it sleeps. It polls only while the average gap between inputs
    * is at most this long. Ignored without zero-copy reads or on a single CPU. Default 0.

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { connect } from "node:net";
 import { networkInterfaces } from "node:os";
 import { test } from "node:test";
+import { slowSteps } from "@vivarium/test-support";
 import { isWildcardAddress } from "./network.ts";
 import { NodeNetwork, NodeTlsNetwork } from "./node-network.ts";
 
@@ -68,3 +71,38 @@ test("a TLS connection uses localAddress, and times out if the handshake gets no
   assert.equal(error?.code, "ETIMEDOUT");
   assert.equal(await accepted, localAddress);
 });
+
+for (const zeroCopyReads of [false, true]) {
+  for (const pauses of [false, true]) {
+    test(`paced input arrives whole, over many turns; zeroCopyReads=${zeroCopyReads}, pauses=${pauses}`, async (t) => {
+      const steps = slowSteps(t, 10);
+      const options = { host: "127.0.0.1", port: 0, zeroCopyReads, pacesInput: true };
+      const listener = await new NodeNetwork().listen(options, (connection) => {
+        const chunks: Uint8Array[] = [];
+        let isPaused = false;
+        connection.onData = (chunk) => {
+          assert.equal(isPaused, false);
+          chunks.push(chunk.slice());
+          if (steps.take() % 2 === 0 || !pauses) return;
+          isPaused = true;
+          connection.pause();
+          setImmediate(() => {
+            isPaused = false;
+            connection.resume();
+          });
+        };
+        connection.onEnd = () => {
+          connection.write(Buffer.concat(chunks));
+          connection.end();
+        };
+      });
+      t.after(() => listener.close());
+      const inputs = Array.from({ length: 10 }, (_, index) => randomBytes(4 ** index));
+      const echoOf = async (input: Buffer) =>
+        Buffer.concat(await connect(listener.port, options.host).end(input).toArray());
+      assert.deepEqual(await Promise.all(inputs.map(echoOf)), inputs);
+      // One chunk exhausts the budget for new input, and one that for waiting input.
+      assert.ok(steps.mostPerTurn <= 3, `${steps.mostPerTurn} chunks in one turn`);
+    });
+  }
+}

@@ -6,6 +6,7 @@ import { UsageError } from "../base/index.ts";
 import { acceptPriority } from "./accept-priority.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
+import { InputQueue } from "./input-queue.ts";
 import { javaScriptRuntime } from "./javascript-runtime.ts";
 import { addressesOf, lookupFor, nameLookup } from "./name-lookup.ts";
 import {
@@ -16,8 +17,11 @@ import {
   type ListenOptions,
   type Network,
   type StartTls,
+  type TlsLayer,
 } from "./network.ts";
+import { NodeClock } from "./node-clock.ts";
 import { reopenWithOnread } from "./node-internals.ts";
+import { PacedConnection } from "./paced-connection.ts";
 
 const IPV4_IN_IPV6 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i;
 const noop = (): void => {};
@@ -50,12 +54,14 @@ export class NodeNetwork implements Network {
     const poll = newBusyPoll(busyPollMs);
     const host = await listeningAddress(options.host);
     const lastDescriptor = lastDescriptorFor(options.spareDescriptors ?? 0);
+    const queue = options.pacesInput ? new InputQueue(new NodeClock()) : null;
     const server = net.createServer(
       { allowHalfOpen: true, noDelay: true, keepAlive, pauseOnConnect: isZeroCopy },
       (socket) => {
         acceptPriority.recordAccept();
         if (usesSpareDescriptor(socket, lastDescriptor)) return onError(refuseForLackOfDescriptors(socket));
-        onConnection(isZeroCopy ? acceptZeroCopy(socket, poll) : new NodeConnection(socket));
+        const connection = isZeroCopy ? acceptZeroCopy(socket, poll) : new NodeConnection(socket);
+        onConnection(queue === null ? connection : new PacedConnection(connection, queue));
       },
     );
     return new Promise((resolve, reject) => {
@@ -72,8 +78,11 @@ export class NodeNetwork implements Network {
     const { host, port, localAddress, timeoutMs, zeroCopyReads = false } = options;
     const connectOptions = { host, port, localAddress, lookup: lookupFor(options), noDelay: true, allowHalfOpen: true };
     if (!zeroCopyReads || !CAN_SHARE_READ_BUFFER) return new NodeConnection(net.connect(connectOptions), timeoutMs);
-    const onread = readIntoSharedBuffer((chunk) => connection.onData(chunk));
-    const connection: Connection = new NodeConnection(net.connect({ ...connectOptions, onread }), timeoutMs);
+    const onread = {
+      buffer: readBuffers().large,
+      callback: (size: number, bytes: Uint8Array) => connection.receive(bytes.subarray(0, size)),
+    };
+    const connection: NodeConnection = new NodeConnection(net.connect({ ...connectOptions, onread }), timeoutMs);
     return connection;
   }
 
@@ -214,7 +223,9 @@ export async function listeningAddress(host: string | undefined): Promise<string
  * is large so that large values arrive in fewer chunks.
  */
 const READ_BUFFER_BYTES = 256 << 10;
-let sharedReadBuffer: Uint8Array | null = null;
+/** The size of the reads that may have to wait in memory: the first of an accepted connection, and all with TLS. */
+const SMALL_READ_BYTES = 32 << 10;
+let sharedReadBuffers: { readonly large: Uint8Array; readonly small: Uint8Array } | null = null;
 
 /**
  * Whether connections can share one read buffer. On Windows they cannot, because reads of several connections are in
@@ -227,23 +238,25 @@ function newBusyPoll(forMs: number): BusyPoll | null {
   return new BusyPoll({ forMs, now: () => performance.now(), defer: setImmediate });
 }
 
-/** Returns a socket's `onread` option for zero-copy reads. The chunk is valid only until `onData` returns. */
-function readIntoSharedBuffer(onData: (chunk: Uint8Array) => void): net.OnReadOpts {
-  sharedReadBuffer ??= new Uint8Array(READ_BUFFER_BYTES);
-  const callback = (size: number, bytes: Uint8Array): boolean => {
-    onData(bytes.subarray(0, size));
-    return true;
-  };
-  return { buffer: sharedReadBuffer, callback };
+/** Returns the two views of the shared read buffer. A chunk in it is valid only until the next read. */
+function readBuffers(): NonNullable<typeof sharedReadBuffers> {
+  if (sharedReadBuffers !== null) return sharedReadBuffers;
+  const large = new Uint8Array(READ_BUFFER_BYTES);
+  sharedReadBuffers = { large, small: large.subarray(0, SMALL_READ_BYTES) };
+  return sharedReadBuffers;
 }
 
 /** Wraps an accepted, paused socket for zero-copy reads. Without Node.js internals, it falls back to normal reads. */
 function acceptZeroCopy(accepted: net.Socket, poll: BusyPoll | null): Connection {
-  const onread = readIntoSharedBuffer((chunk) => {
-    poll?.recordInput();
-    connection.onData(chunk);
+  let connection: NodeConnection | undefined;
+  const socket = reopenWithOnread(accepted, {
+    buffer: () => (connection?.isSecure === false ? readBuffers().large : readBuffers().small),
+    callback: (size, bytes) => {
+      if (connection?.isSecure === false) poll?.recordInput();
+      return connection?.receive(bytes.subarray(0, size)) ?? true;
+    },
   });
-  const connection: Connection = new NodeConnection(reopenWithOnread(accepted, onread) ?? accepted.resume());
+  connection = new NodeConnection(socket ?? accepted.resume());
   return connection;
 }
 
@@ -278,6 +291,9 @@ class NodeConnection implements Connection {
   onClose: (error: Error | null) => void = noop;
   /** The outermost socket. It is null while an outgoing TLS connection waits for its certificate files. */
   #socket: net.Socket | null;
+  /** The TCP socket under TLS, after `startTls`. */
+  #plain: net.Socket | null = null;
+  #transport: TlsLayer["transport"] | null = null;
   #isSecure = false;
   #isDestroyed = false;
   #error: Error | null = null;
@@ -312,22 +328,41 @@ class NodeConnection implements Connection {
     });
   }
 
-  startTls({ wrap, received }: StartTls): void {
+  get isSecure(): boolean {
+    return this.#isSecure;
+  }
+
+  get heldBytes(): number {
+    return this.#transport?.heldBytes ?? 0;
+  }
+
+  /** Handles a zero-copy read. Returns whether the socket may read more. */
+  receive(chunk: Uint8Array): boolean {
+    if (this.#plain !== null) return this.#plain.push(chunk);
+    this.onData(chunk);
+    return true;
+  }
+
+  startTls({ wrap }: StartTls): void {
     const plain = this.#socket;
     if (plain === null || plain.destroyed) return;
-    plain.pause();
     plain.removeAllListeners("data");
-    if (received !== undefined) plain.unshift(received);
+    this.#plain = plain;
     this.#isSecure = true;
-    const attach = (secured: net.Socket, error: Error | null = null): void => {
-      this.#socket = secured;
-      this.#forwardEvents(secured);
+    const attach = ({ secured, transport }: TlsLayer, error: Error | null): void => {
+      this.#transport = transport;
+      this.#attach(secured);
       if (error === null) return;
       this.#error ??= error;
       secured.destroy();
     };
     const secured = wrap(plain, () => this.onConnect(), attach);
-    if (secured !== null) attach(secured);
+    if (secured !== null) this.#attach(secured);
+  }
+
+  #attach(secured: net.Socket): void {
+    this.#socket = secured;
+    this.#forwardEvents(secured);
   }
 
   /** Forwards a socket's events. Once TLS wraps the socket, only its errors are still relevant. */
@@ -404,7 +439,7 @@ class NodeConnection implements Connection {
   }
 
   setKeepAlive(idleMs: number): void {
-    this.#socket?.setKeepAlive(true, idleMs);
+    (this.#plain ?? this.#socket)?.setKeepAlive(true, idleMs);
   }
 
   end(): void {

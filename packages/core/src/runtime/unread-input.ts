@@ -7,6 +7,10 @@ export interface UnreadInputOptions {
   readonly pauseBytes: number;
   /** The stream is destroyed if the source, although paused, fills the buffer beyond this. */
   readonly maxBytes: number;
+  /**
+   * Calls back when it is the turn of the next chunk, or of the end. Default: they are passed on as soon as the reader takes them.
+   */
+  readonly awaitTurn?: (callback: () => void) => void;
   /** Called when the capacity of the buffer has changed. It is 0 while the buffer is empty. */
   readonly onResize: (capacityBytes: number) => void;
 }
@@ -25,30 +29,33 @@ export class UnreadInput {
   readonly #stream: Readable;
   readonly #options: UnreadInputOptions;
   readonly #pushToStream: (chunk: Buffer | null) => boolean;
+  readonly #restartSource: (size: number) => void;
   /** The unread bytes, followed by free space. */
   #buffer = EMPTY;
   #unreadBytes = 0;
   #capacityBytes = 0;
   #reportedBytes = 0;
+  #hasEnded = false;
   #isEndUnread = false;
+  #turn: "none" | "awaited" | "granted" = "none";
 
   private constructor(stream: Readable, options: UnreadInputOptions) {
     this.#stream = stream;
     this.#options = options;
     this.#pushToStream = stream.push.bind(stream);
+    this.#restartSource = stream._read.bind(stream);
   }
 
   /** Places the buffer between `stream` and its source, which calls `push` and is restarted by `_read`. */
   static attachTo(stream: Readable, options: UnreadInputOptions): void {
     const input = new UnreadInput(stream, options);
-    const restartSource = stream._read.bind(stream);
     stream.push = (chunk: Buffer | null) => {
-      if (chunk === null) input.#isEndUnread = true;
+      if (chunk === null) input.#hasEnded = input.#isEndUnread = true;
       else input.#append(chunk);
       return input.#deliver();
     };
     stream._read = (size) => {
-      if (input.#deliver()) restartSource(size);
+      if (input.#deliver()) input.#restartSource(size);
     };
   }
 
@@ -65,11 +72,32 @@ export class UnreadInput {
     this.#unreadBytes = totalBytes;
   }
 
+  /** Returns whether one chunk may be passed on now. If not, delivery continues at its turn. */
+  #takeTurn(): boolean {
+    const { awaitTurn } = this.#options;
+    if (awaitTurn === undefined) return true;
+    if (this.#turn === "granted") {
+      this.#turn = "none";
+      return true;
+    }
+    if (this.#turn === "none") awaitTurn(this.#onTurn);
+    this.#turn = "awaited";
+    return false;
+  }
+
+  readonly #onTurn = (): void => {
+    const stream = this.#stream;
+    this.#turn = "granted";
+    const mayContinue = this.#deliver();
+    if (this.#turn === "granted") this.#turn = "none";
+    if (mayContinue && !stream.destroyed && !this.#hasEnded) this.#restartSource(stream.readableHighWaterMark);
+  };
+
   /** Passes on as much as the reader takes. Returns whether the source may continue. */
   #deliver(): boolean {
     const stream = this.#stream;
     const { maxChunkBytes = Number.POSITIVE_INFINITY, pauseBytes, onResize } = this.#options;
-    while (this.#unreadBytes > 0 && stream.readableLength === 0 && !stream.destroyed) {
+    while (this.#unreadBytes > 0 && stream.readableLength === 0 && !stream.destroyed && this.#takeTurn()) {
       const chunk = this.#buffer.subarray(0, Math.min(this.#unreadBytes, maxChunkBytes));
       this.#unreadBytes -= chunk.length;
       this.#buffer = this.#unreadBytes === 0 ? EMPTY : this.#buffer.subarray(chunk.length);
@@ -82,7 +110,7 @@ export class UnreadInput {
       this.#pushToStream(EMPTY);
     } else {
       this.#capacityBytes = 0;
-      if (this.#isEndUnread) {
+      if (this.#isEndUnread && this.#takeTurn()) {
         this.#isEndUnread = false;
         this.#pushToStream(null);
       }

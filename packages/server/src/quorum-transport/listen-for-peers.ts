@@ -86,7 +86,7 @@ async function listenAt(bindAddress: BindAddress, options: ListenForPeersOptions
   const { network, zeroCopyReads = false, handshake = plainHandshake, onConnection, onError } = options;
   const accept = (connection: Connection) => handshake.accept(connection, () => onConnection(connection));
   const extra = onError === undefined ? {} : { onError };
-  const limits = { zeroCopyReads, spareDescriptors: SPARE_DESCRIPTORS };
+  const limits = { zeroCopyReads, pacesInput: true, spareDescriptors: SPARE_DESCRIPTORS };
   try {
     return await network.listen({ ...bindAddress, ...limits, ...extra }, accept);
   } catch (error) {

@@ -11,10 +11,9 @@ import {
 } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
 import { certificateOf, chainOf } from "./client-certificate.ts";
-import { HandshakeQueue } from "./handshake-queue.ts";
 import { ReloadingContext } from "./reloading-context.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
-import { HANDSHAKE_RECORD } from "./tls-handshake.ts";
+import { HANDSHAKE_RECORD } from "./tls-records.ts";
 
 export interface HttpsOptions {
   readonly config: ServerConfig;
@@ -33,6 +32,12 @@ export interface HttpsOptions {
   readonly onPlain: () => void;
 }
 
+interface PendingConnection {
+  readonly firstChunk: Buffer;
+  onReady(secured: TLSSocket): void;
+  onError(error: Error): void;
+}
+
 /**
  * Adds TLS to an HTTP server, using the quorum key stores (as Apache's admin server does) or the client key stores. The
  * first byte of a connection shows whether it uses TLS. The HTTP server receives a TLS connection only after the
@@ -47,7 +52,6 @@ export class Https {
   readonly #options: HttpsOptions;
   readonly #context: ReloadingContext;
   readonly #acceptor: TlsAcceptor;
-  readonly #queue: HandshakeQueue;
   readonly #log: LogThrottle;
   readonly #handshaking = new Set<Socket>();
   #serveHttp: (socket: Socket) => void = () => {};
@@ -57,8 +61,7 @@ export class Https {
     const requestCert = requiredBy !== null || (prefix === "ssl." && config.clientTls.clientAuth !== "none");
     this.#options = options;
     this.#context = current;
-    this.#acceptor = new TlsAcceptor({ context: () => current.tls, requestCert, requiredBy, clock, logger });
-    this.#queue = new HandshakeQueue(clock);
+    this.#acceptor = new TlsAcceptor({ context: () => current.tls, requestCert, requiredBy });
     this.#log = new LogThrottle({ logger, clock });
   }
 
@@ -119,24 +122,28 @@ export class Https {
     };
     socket.on("error", onError);
     socket.once("data", (firstChunk: Buffer) => {
-      socket.pause();
-      socket.unshift(firstChunk);
-      if (firstChunk[0] === HANDSHAKE_RECORD) return this.#queue.push(() => this.#secure(socket, onReady, onError));
+      if (firstChunk[0] === HANDSHAKE_RECORD) return this.#secure(socket, { firstChunk, onReady, onError });
       if (!allowsPlain) return socket.destroy(new Error(PLAIN_REFUSED));
       onPlain();
       onReady(socket);
-      socket.resume();
+      socket.push(firstChunk);
     });
   }
 
-  #secure(socket: Socket, onReady: (secured: TLSSocket) => void, onError: (error: Error) => void): void {
-    if (socket.destroyed) return;
-    const confine = (failed: Socket, thrown: unknown): void => {
+  #secure(socket: Socket, { firstChunk, onReady, onError }: PendingConnection): void {
+    const onException = (failed: Socket, thrown: unknown): void => {
       reportHandshakeException(this.#log, socket.remoteAddress, thrown);
       failed.destroy();
     };
-    try {
-      this.#acceptor.accept(socket, (secured, error, verify) => {
+    this.#acceptor.accept(socket, firstChunk, {
+      confine: (step) => {
+        try {
+          step();
+        } catch (thrown) {
+          onException(socket, thrown);
+        }
+      },
+      onOutcome: ({ secured, error, verify }) => {
         secured.on("error", onError);
         if (error !== null) {
           onError(error);
@@ -147,11 +154,9 @@ export class Https {
           if (problem === null) onReady(secured);
           else secured.destroy(new Error(problem));
         };
-        this.#problemOf(secured, verify).then(onVerified, (thrown: unknown) => confine(secured, thrown));
-      });
-    } catch (thrown) {
-      confine(socket, thrown);
-    }
+        this.#problemOf(secured, verify).then(onVerified, (thrown: unknown) => onException(secured, thrown));
+      },
+    });
   }
 
   /** Resolves with the reason to refuse the client's certificate, or with null. */

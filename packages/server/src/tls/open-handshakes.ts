@@ -1,6 +1,5 @@
 import { type Clock, type Handshakes, type Logger, plainHandshakes } from "@vivarium/core/runtime";
 import type { ServerConfig, TlsSettings } from "../config/index.ts";
-import { HandshakeQueue } from "./handshake-queue.ts";
 import { type HostResolver, memberResolver, systemResolver } from "./host-resolver.ts";
 import { ReloadingContext } from "./reloading-context.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
@@ -55,8 +54,6 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
       context: () => current.tls,
       requestCert: clientAuth !== "none",
       requiredBy,
-      clock,
-      logger,
     });
   };
   const close = () => {
@@ -68,11 +65,9 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
       const current = await open(clientTls, "ssl.", config.clientCertReload);
       const hostRules = { dialled: "none", accepted: verifiesCallers(clientTls) ? "address" : "none" } as const;
       const acceptor = acceptorFor(current, clientTls);
-      const queue = new HandshakeQueue(clock);
       const common = {
         current,
         acceptor,
-        queue,
         resolver,
         settings: clientTls,
         dialsTls: false,
@@ -92,8 +87,6 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
       const common = {
         current,
         acceptor,
-        // Not the clients' queue, in which a member would wait behind a reconnection storm.
-        queue: new HandshakeQueue(clock),
         resolver: options.resolver ?? memberResolver,
         settings: peerTls,
         hostRules,

@@ -1,11 +1,13 @@
 import type { X509Certificate } from "node:crypto";
+import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
-import { type Clock, type Logger, LogThrottle, preserveClientChains } from "@vivarium/core/runtime";
+import { InputQueue, NodeClock, preserveClientChains, RestGroup } from "@vivarium/core/runtime";
 import { allowsRole } from "./certificate-checks.ts";
 import { isSameAuthority } from "./certificate-path.ts";
 import { clientCertificateProblem, isValidForClientAuth } from "./client-certificate.ts";
 import type { TlsContext } from "./tls-context.ts";
+import { type TlsQueues, TlsTransport } from "./tls-transport.ts";
 
 export interface TlsAcceptorOptions {
   /** Returns the current context, which changes when the TLS files are reloaded. */
@@ -13,48 +15,63 @@ export interface TlsAcceptorOptions {
   readonly requestCert: boolean;
   /** The name of the setting that requires a client certificate, or null if a certificate is optional. */
   readonly requiredBy: string | null;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
-/**
- * Receives the outcome of a handshake. If `error` is set, the callback must destroy `secured`. It must not destroy the TCP
- * socket instead: the callback can run inside OpenSSL, and closing the socket under an active TLS session corrupts memory.
- *
- * Otherwise it must call `verify`, and destroy `secured` if that returns a problem with the client's certificate. The
- * callback makes that call so that it can confine an exception.
- */
-type HandshakeCallback = (secured: TLSSocket, error: Error | null, verify: () => string | null) => void;
+/** The outcome of a handshake. */
+export interface HandshakeOutcome {
+  readonly secured: TLSSocket;
+  readonly transport: TlsTransport;
+  /** If this is set, the receiver must destroy `secured`. */
+  readonly error: Error | null;
+  /**
+   * Returns a problem with the client's certificate, for which the receiver must destroy `secured`. The receiver makes this
+   * call so that it can confine an exception.
+   */
+  verify(): string | null;
+}
 
-interface PendingHandshake {
-  readonly socket: Socket;
-  readonly context: TlsContext;
-  readonly allowHalfOpen: boolean;
-  readonly callback: HandshakeCallback;
+export interface HandshakeCallbacks {
+  /** Runs a later step of the handshake, and confines its exceptions. */
+  confine(step: () => void): void;
+  /** Not called if the connection closes during the handshake. */
+  onOutcome(outcome: HandshakeOutcome): void;
 }
 
 /** The longest delay of a timer. Callers enforce the configured handshake timeout by destroying the TCP socket. */
 const NO_TIMEOUT_MS = 2 ** 31 - 1;
+/**
+ * The number of waiting handshakes above which connections are accepted more slowly. It is well above the default
+ * maxClientCnxns, so that a flood from one address cannot cause that, and well below the default limit of 1,000 handshakes.
+ */
+const BACKPRESSURE_LENGTH = 256;
+
+// These belong to the thread, because all ports share its event loop.
+const systemClock = new NodeClock();
+const allHandshakes = new RestGroup();
+const largeHandshakes = new InputQueue(systemClock, allHandshakes);
 
 /**
- * Runs the server side of the TLS handshake on accepted sockets, and verifies client certificates.
+ * Runs the server side of the TLS handshake on the accepted sockets of one port, and verifies client certificates. Each port
+ * has its own queues, so that a member does not wait behind a reconnection storm of clients.
  *
- * Node.js verifies client certificates only for the connections of a `tls.Server`, so each socket is injected into a server
- * that never listens. That server's events do not identify the TCP socket, so they are matched by address and port.
+ * Node.js verifies client certificates only for the connections of a `tls.Server`, so each connection is injected into a
+ * server that never listens.
  */
 export class TlsAcceptor {
   readonly #options: TlsAcceptorOptions;
   readonly #server: Server;
-  readonly #log: LogThrottle;
-  readonly #pending = new Map<string, PendingHandshake>();
+  readonly #queues: TlsQueues = {
+    handshakes: new InputQueue(systemClock, allHandshakes),
+    largeHandshakes,
+    records: new InputQueue(systemClock),
+  };
   #context: TlsContext;
   /** The wall-clock time at which an intermediate CA in the trust store next becomes valid or expires. */
   #refreshAtMs: number;
 
   constructor(options: TlsAcceptorOptions) {
-    const { requestCert, clock, logger } = options;
+    const { requestCert } = options;
     this.#options = options;
-    this.#log = new LogThrottle({ logger, clock });
     this.#context = options.context();
     const nowMs = Date.now();
     this.#refreshAtMs = nextValidityChange(this.#context, nowMs);
@@ -66,14 +83,29 @@ export class TlsAcceptor {
       handshakeTimeout: NO_TIMEOUT_MS,
     });
     if (requestCert) preserveClientChains(this.#server);
-    this.#server.on("secureConnection", (secured) => this.#finish(secured, null));
-    this.#server.on("tlsClientError", (error, secured) => this.#finish(secured, error));
   }
 
-  /** Starts the handshake. If the connection closes before it completes, `socket` emits "close" and `callback` is not called. */
-  accept(socket: Socket, callback: HandshakeCallback): void {
-    const key = connectionKey(socket);
-    if (key === null) return void socket.destroy();
+  /**
+   * Call this for each accepted connection. While many handshakes wait, it continues some, so that the server accepts
+   * connections no faster than it handles them. The rest of a reconnection storm then waits in the kernel's accept queue,
+   * instead of being refused at the handshake limit and evicting the handshakes whose turn has come.
+   */
+  applyBackpressure(): void {
+    const { handshakes } = this.#queues;
+    while (handshakes.length > BACKPRESSURE_LENGTH && handshakes.runNextNow());
+  }
+
+  /**
+   * Takes over the input of a socket, and queues its handshake. If the connection closes before that completes, `socket` emits "close".
+   * @param received the bytes that were already read from the socket; they are borrowed
+   */
+  accept(socket: Socket, received: Uint8Array, callbacks: HandshakeCallbacks): void {
+    const onStart = () => callbacks.confine(() => this.#start(socket, transport, callbacks));
+    const transport = new TlsTransport({ socket, queues: this.#queues, onStart });
+    transport.receive(received);
+  }
+
+  #start(socket: Socket, transport: TlsTransport, { onOutcome }: HandshakeCallbacks): void {
     const context = this.#options.context();
     const nowMs = Date.now();
     if (context !== this.#context || nowMs >= this.#refreshAtMs) {
@@ -81,33 +113,16 @@ export class TlsAcceptor {
       this.#refreshAtMs = nextValidityChange(context, nowMs);
       this.#context = context;
     }
-    const pending = { socket, context, allowHalfOpen: socket.allowHalfOpen, callback };
-    this.#pending.set(key, pending);
-    socket.once("close", () => {
-      if (this.#pending.get(key) === pending) this.#pending.delete(key);
+    const endpoints = endpointsOf(socket);
+    injectConnection(this.#server, transport, (secured, error) => {
+      // After the handshake, Node.js reports a corrupt record but leaves the socket open.
+      secured.on("error", () => secured.destroy());
+      const isTlsError = error?.code?.startsWith("ERR_SSL_") ?? false;
+      if (socket.destroyed && !isTlsError) return void secured.destroy();
+      Object.defineProperties(secured, endpoints);
+      if (error === null) transport.onSecure(secured);
+      onOutcome({ secured, transport, error, verify: () => this.#verify(secured, context) });
     });
-    // The TLS socket inherits this. It then closes if the peer ends its side during the handshake.
-    socket.allowHalfOpen = false;
-    this.#server.emit("connection", socket);
-  }
-
-  #finish(secured: TLSSocket, handshakeError: NodeJS.ErrnoException | null): void {
-    // After the handshake, Node.js reports a corrupt record but leaves the socket open.
-    secured.on("error", () => secured.destroy());
-    const key = connectionKey(secured);
-    const pending = key === null ? undefined : this.#pending.get(key);
-    if (key === null || pending === undefined || pending.socket.destroyed) {
-      // The connection is gone and has no address, but a TLS alert from the peer still helps the operator.
-      if (handshakeError?.code?.startsWith("ERR_SSL_")) {
-        this.#log.warn("a TLS handshake failed, and the peer reset the connection", {
-          problem: handshakeError.message.trim(),
-        });
-      }
-      return void secured.destroy();
-    }
-    this.#pending.delete(key);
-    secured.allowHalfOpen = pending.allowHalfOpen;
-    pending.callback(secured, handshakeError, () => this.#verify(secured, pending.context));
   }
 
   #verify(secured: TLSSocket, { trusted, options }: TlsContext): string | null {
@@ -119,9 +134,32 @@ export class TlsAcceptor {
   }
 }
 
-/** Identifies a TCP connection by its two endpoints. Returns null if it has been closed or reset. */
-function connectionKey({ remoteAddress, remotePort, localAddress, localPort }: Socket): string | null {
-  return remoteAddress === undefined ? null : `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
+/** The addresses of a TCP socket, for its TLS socket, which cannot see them through the transport. */
+function endpointsOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): PropertyDescriptorMap {
+  return {
+    remoteAddress: { value: remoteAddress },
+    remotePort: { value: remotePort },
+    localAddress: { value: localAddress },
+    localPort: { value: localPort },
+  };
+}
+
+/**
+ * Makes `server` run a handshake on `transport`. A server's events do not say to which stream a TLS socket belongs, so each
+ * connection gets an object that inherits from the server and receives only that connection's events.
+ */
+function injectConnection(
+  server: Server,
+  transport: TlsTransport,
+  callback: (secured: TLSSocket, error: NodeJS.ErrnoException | null) => void,
+): void {
+  const view: Server = Object.create(server);
+  view.emit = (event: string, ...args: unknown[]): boolean => {
+    if (event === "secureConnection") callback(args[0] as TLSSocket, null);
+    else if (event === "tlsClientError") callback(args[1] as TLSSocket, args[0] as Error);
+    return EventEmitter.prototype.emit.call(view, event, ...args);
+  };
+  view.emit("connection", transport);
 }
 
 /**

@@ -12,18 +12,12 @@ import {
 } from "@vivarium/core/runtime";
 import type { TlsSettings } from "../config/index.ts";
 import { certificateOf, chainOf, serverCertificateProblem } from "./client-certificate.ts";
-import type { HandshakeQueue } from "./handshake-queue.ts";
 import { HostCheck } from "./host-check.ts";
 import type { HostResolver } from "./host-resolver.ts";
 import type { ReloadingContext } from "./reloading-context.ts";
 import { splitLastRecord } from "./split-last-record.ts";
 import type { TlsAcceptor } from "./tls-acceptor.ts";
-
-/**
- * The first byte of a TLS handshake record. No ZooKeeper request, HTTP request, election message or four-letter word
- * starts with it.
- */
-export const HANDSHAKE_RECORD = 0x16;
+import { HANDSHAKE_RECORD } from "./tls-records.ts";
 
 /**
  * The host that the peer's certificate must match.
@@ -42,8 +36,6 @@ interface TlsResult {
 
 /** The client or server side of a handshake. */
 interface HandshakeSide {
-  /** The bytes of the handshake that have already been read. */
-  readonly received?: Uint8Array;
   /** Like `StartTls.wrap`, but calls `onHandshake` when the handshake completes. */
   start(
     socket: Socket,
@@ -57,7 +49,6 @@ interface HandshakeSide {
 export interface TlsHandshakeOptions {
   readonly current: ReloadingContext;
   readonly acceptor: TlsAcceptor;
-  readonly queue: HandshakeQueue;
   readonly settings: TlsSettings;
   /** Whether plaintext connections are accepted too. */
   readonly allowsPlain: boolean;
@@ -85,9 +76,9 @@ export class TlsHandshake implements Handshake {
   }
 
   accept(connection: Connection, onReady: () => void): void {
-    this.#options.queue.onAccept();
+    this.#options.acceptor.applyBackpressure();
     connection.onData = (chunk) => {
-      if (chunk[0] === HANDSHAKE_RECORD) return this.#acceptSoon(connection, chunk.slice(), onReady);
+      if (chunk[0] === HANDSHAKE_RECORD) return this.#acceptTls(connection, chunk, onReady);
       if (!this.#options.allowsPlain) return connection.destroy(new Error(PLAIN_REFUSED));
       handOver(connection, onReady, { bytes: chunk });
     };
@@ -113,34 +104,17 @@ export class TlsHandshake implements Handshake {
     });
   }
 
-  /**
-   * Queues the handshake. Reading continues meanwhile, so that no signature is spent on a client that has given up, as
-   * many do in a reconnection storm.
-   */
-  #acceptSoon(connection: Connection, firstChunk: Uint8Array, onReady: () => void): void {
-    let received = firstChunk;
-    connection.onData = (chunk) => {
-      received = Buffer.concat([received, chunk]);
-      // A ClientHello is rarely split. Any further data stays in the socket.
-      connection.pause();
-    };
-    this.#options.queue.push(() =>
-      continueHandshake(connection, () => {
-        connection.resume();
-        this.#acceptTls(connection, received, onReady);
-      }),
-    );
-  }
-
   #acceptTls(connection: Connection, received: Uint8Array, onReady: () => void): void {
     const { acceptor, hostRules, servesClients } = this.#options;
     this.#secure(connection, {
-      received,
       start: (socket, onHandshake, attach) => {
-        acceptor.accept(socket, (secured, error, verify) => {
-          if (servesClients) splitLastRecord(secured);
-          attach(secured, error);
-          if (error === null) onHandshake({ secured, verify });
+        acceptor.accept(socket, received, {
+          confine: (step) => continueHandshake(connection, step),
+          onOutcome: (outcome) => {
+            if (servesClients) splitLastRecord(outcome.secured);
+            attach(outcome, outcome.error);
+            if (outcome.error === null) onHandshake(outcome);
+          },
         });
         return null;
       },
@@ -150,7 +124,7 @@ export class TlsHandshake implements Handshake {
   }
 
   /** Starts TLS. The result passes through `connection.onConnect`, so that wrappers of the connection can delay it. */
-  #secure(connection: Connection, { received, start, onSecure }: HandshakeSide): void {
+  #secure(connection: Connection, { start, onSecure }: HandshakeSide): void {
     let completed: TlsResult | null = null;
     connection.onData = () => {};
     connection.onConnect = () => {
@@ -161,7 +135,6 @@ export class TlsHandshake implements Handshake {
       else connection.destroy(new Error(problem));
     };
     startTls(connection, {
-      ...(received && { received }),
       wrap: (socket, reportSecure, attach) => {
         const onHandshake = (result: TlsResult): void => {
           completed = result;

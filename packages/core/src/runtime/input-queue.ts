@@ -1,0 +1,135 @@
+import type { Clock } from "./clock.ts";
+
+/** Milliseconds per event-loop turn for input that has just arrived, and as many again for input that has waited. */
+const BUDGET_MS = 8;
+/** After this much work on new input, a callback is scheduled to detect the end of the turn. Quiet turns schedule nothing. */
+const TURN_TRACKING_THRESHOLD_MS = 1;
+/** A step that takes longer than this is followed by a rest. */
+const LONG_STEP_MS = 40;
+/** The longest rest, because a step also seems long if the process was paused during it. */
+const MAX_REST_MS = 500;
+/** How long the other queues of a group wait after a long step, so that a turn has at most one. */
+const GROUP_REST_MS = 10;
+
+/** Queues whose steps can be long and cannot be split, such as the steps of TLS handshakes. */
+export class RestGroup {
+  /** The monotonic time until which all queues of the group rest. */
+  untilMs = Number.NEGATIVE_INFINITY;
+}
+
+/** Processes a bounded part of one connection's input. */
+export type InputStep = () => void;
+
+/**
+ * Limits the time that one event-loop turn spends on the input of a port. Node.js reads up to 2 MiB from every socket
+ * before it runs a timer, so without a limit, clients could delay a leader's heartbeats until it is replaced.
+ *
+ *   new input ─► runNow, while the turn has time ─► otherwise push ─► a later turn; the addresses take turns
+ *
+ * New input has its own budget, so a client that sends little does not wait behind those that send much.
+ *
+ * A queue with a {@link RestGroup} rests after a long step for as long as that took. Such steps then get at most half
+ * of the time.
+ *
+ * @example
+ * if (!queue.runNow(step)) queue.push(address, step);
+ */
+export class InputQueue {
+  readonly #clock: Pick<Clock, "defer" | "monotonicMs" | "setTimer">;
+  readonly #group: RestGroup | undefined;
+  /** The waiting steps of each address, with the address whose turn is next first. */
+  readonly #steps = new Map<string, Set<InputStep>>();
+  #length = 0;
+  /** The time that `runNow` has used since the last detected end of a turn. */
+  #usedMs = 0;
+  #restUntilMs = Number.NEGATIVE_INFINITY;
+  #isScheduled = false;
+
+  constructor(clock: Pick<Clock, "defer" | "monotonicMs" | "setTimer">, group?: RestGroup) {
+    this.#clock = clock;
+    this.#group = group;
+  }
+
+  get length(): number {
+    return this.#length;
+  }
+
+  /** Runs the step if this turn has time left for new input. Returns whether it did. */
+  runNow(step: InputStep): boolean {
+    if (this.#usedMs >= BUDGET_MS) return false;
+    const startMs = this.#clock.monotonicMs();
+    if (this.#restMs(startMs) > 0) return false;
+    step();
+    const wasTracked = this.#usedMs >= TURN_TRACKING_THRESHOLD_MS;
+    this.#usedMs += this.#endStep(startMs) - startMs;
+    if (!wasTracked && this.#usedMs >= TURN_TRACKING_THRESHOLD_MS) this.#clock.defer(this.#endTurn);
+    return true;
+  }
+
+  /** Like `runNow`, for the step that would run next. Returns false if there is none. */
+  runNextNow(): boolean {
+    return this.#length > 0 && this.runNow(this.#runNext);
+  }
+
+  /** Runs the step in a later turn, after the earlier steps of its address. Has no effect if it is already waiting. */
+  push(address: string, step: InputStep): void {
+    const steps = this.#steps.get(address) ?? new Set();
+    if (steps.has(step)) return;
+    this.#steps.set(address, steps.add(step));
+    this.#length++;
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#clock.defer(this.#runWaiting);
+  }
+
+  /** Removes a step if it is waiting. */
+  delete(address: string, step: InputStep): void {
+    const steps = this.#steps.get(address);
+    if (!steps?.delete(step)) return;
+    this.#length--;
+    if (steps.size === 0) this.#steps.delete(address);
+  }
+
+  readonly #endTurn = (): void => {
+    this.#usedMs = 0;
+  };
+
+  readonly #runNext = (): void => {
+    const [address, steps] = this.#steps.entries().next().value as [string, Set<InputStep>];
+    const step = steps.values().next().value as InputStep;
+    this.delete(address, step);
+    if (this.#steps.size > 1 && this.#steps.delete(address)) this.#steps.set(address, steps);
+    step();
+  };
+
+  readonly #runWaiting = (): void => {
+    const nowMs = this.#clock.monotonicMs();
+    this.#runUntil(nowMs + BUDGET_MS, nowMs);
+  };
+
+  #runUntil(endMs: number, nowMs: number): void {
+    const restMs = this.#restMs(nowMs);
+    if (this.#length === 0) this.#isScheduled = false;
+    else if (restMs > 0) this.#clock.setTimer(restMs, this.#runWaiting, { background: true });
+    else if (nowMs >= endMs) this.#clock.defer(this.#runWaiting);
+    else {
+      // Streams and promises continue a step's work after it has returned. A tick that a microtask has queued follows all that.
+      void Promise.resolve().then(() => process.nextTick(() => this.#runUntil(endMs, this.#endStep(nowMs))));
+      this.#runNext();
+    }
+  }
+
+  /** Starts a rest if one is due. Returns the current time. */
+  #endStep(startMs: number): number {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#group !== undefined && nowMs - startMs > LONG_STEP_MS) {
+      this.#restUntilMs = nowMs + Math.min(nowMs - startMs, MAX_REST_MS);
+      this.#group.untilMs = nowMs + GROUP_REST_MS;
+    }
+    return nowMs;
+  }
+
+  #restMs(nowMs: number): number {
+    return this.#group === undefined ? 0 : Math.max(this.#restUntilMs, this.#group.untilMs) - nowMs;
+  }
+}

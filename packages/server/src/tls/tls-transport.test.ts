@@ -1,0 +1,141 @@
+/** Tests that a peer can make TLS use only a bounded part of each event-loop turn, and bounded memory. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { Socket } from "node:net";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { TLSSocket } from "node:tls";
+import { type Connection, InputQueue, VirtualClock } from "@vivarium/core/runtime";
+import { createTempDirectory, slowSteps } from "@vivarium/test-support";
+import { issue, pemOf } from "./testing/certificates.ts";
+import { clientSettings, SecurePort, type Settings } from "./testing/secure-port.ts";
+import { HANDSHAKE_RECORD } from "./tls-records.ts";
+import { LARGE_HANDSHAKE_BYTES, MAX_HANDSHAKE_BYTES, TlsTransport } from "./tls-transport.ts";
+
+const DATA_RECORD = 0x17;
+
+const record = (type: number, length: number) =>
+  Buffer.from([type, 3, 3, length >> 8, length, ...Buffer.alloc(length)]);
+const records = (count: number, type: number, length: number) => Buffer.concat(Array(count).fill(record(type, length)));
+
+/** A transport on a socket that is not connected. Each queue has its own clock, so that a test decides which one runs. */
+function openTransport() {
+  const clocks = { handshakes: new VirtualClock(), large: new VirtualClock(), records: new VirtualClock() };
+  const queues = {
+    handshakes: new InputQueue(clocks.handshakes),
+    largeHandshakes: new InputQueue(clocks.large),
+    records: new InputQueue(clocks.records),
+  };
+  const seen = { starts: 0, bytes: 0, error: "" };
+  const socket = new Socket().on("error", ({ message }) => (seen.error = message));
+  const transport = new TlsTransport({ socket, queues, onStart: () => seen.starts++ });
+  transport.on("data", ({ length }: Uint8Array) => (seen.bytes += length));
+  return { clocks, queues, seen, socket, transport };
+}
+
+test("no handshake starts for a client that disconnects while it waits", async () => {
+  const { clocks, queues, seen, socket } = openTransport();
+  assert.equal(socket.push(record(HANDSHAKE_RECORD, 2000)), true, "a paused socket does not report its end");
+  socket.push(null);
+  assert.equal(queues.handshakes.length, 0);
+  await clocks.handshakes.run(0);
+  assert.deepEqual([seen.starts, socket.destroyed], [0, true]);
+});
+
+test("a handshake waits for its turn, continues among the large ones, and ends at its limit", async () => {
+  const { clocks, seen, socket } = openTransport();
+  assert.equal(socket.push(records(4, HANDSHAKE_RECORD, 16_000)), false);
+  assert.deepEqual(seen, { starts: 0, bytes: 0, error: "" });
+  await clocks.handshakes.run(0);
+  assert.deepEqual(seen, { starts: 1, bytes: LARGE_HANDSHAKE_BYTES, error: "" });
+  await clocks.large.run(0);
+  assert.equal(seen.bytes, MAX_HANDSHAKE_BYTES);
+  assert.match(seen.error, /more than 40 KiB in its TLS handshake/);
+});
+
+for (const [type, expected] of [
+  [DATA_RECORD, /^$/],
+  [HANDSHAKE_RECORD, /keeps trying to renegotiate/],
+] as const) {
+  test(`after the handshake, many records of type ${type} in small chunks give the error ${expected}`, async () => {
+    const { clocks, seen, socket, transport } = openTransport();
+    transport.onSecure(new Socket());
+    const input = records(200, type, 300);
+    for (let start = 0; start < input.length; start += 7) socket.push(input.subarray(start, start + 7));
+    await clocks.records.run(0);
+    assert.match(seen.error, expected);
+  });
+}
+
+async function openPort(t: TestContext, settings: Settings = {}): Promise<SecurePort> {
+  const port = await SecurePort.open({ ...clientSettings, ioThreads: 0, ...settings });
+  t.after(() => port.close());
+  return port;
+}
+
+for (const maxVersion of ["TLSv1.2", "TLSv1.3"]) {
+  for (const [hostCount, expected] of [
+    [315, "hello"],
+    [420, "closed"],
+  ] as const) {
+    test(`with ${maxVersion}, a trusted certificate of ${hostCount / 10} kB gets "${expected}"`, async (t) => {
+      const ca = issue("ca", { isCa: true });
+      const trustStore = join(createTempDirectory(), "ca.pem");
+      writeFileSync(trustStore, pemOf([], [ca]));
+      const pem = pemOf([issue("client", { issuer: ca, hosts: Array(hostCount).fill("h".repeat(98)) })]);
+      const port = await openPort(t, { "ssl.trustStore.location": trustStore });
+      assert.equal(await port.sendHello(null, { key: pem, cert: pem, maxVersion }), expected);
+      assert.equal(/shorter certificate chain/.test(port.problems.join()), expected === "closed");
+    });
+  }
+}
+
+test("data that arrives together with the end of the handshake does not count towards its limit", async (t) => {
+  const port = await openPort(t);
+  const echo = await port
+    .connect("bob.pem")
+    .end(Buffer.alloc(1 << 20))
+    .toArray();
+  assert.equal(Buffer.concat(echo).length, 1 << 20);
+});
+
+async function openConnection(port: SecurePort): Promise<{ client: TLSSocket; connection: Connection }> {
+  const client = port.connect("bob.pem").on("error", () => {});
+  client.write("hello");
+  await once(client, "data");
+  return { client, connection: port.accepted.at(-1) as Connection };
+}
+
+async function sendOneByteRecords(client: TLSSocket, count: number): Promise<void> {
+  for (let sent = 0; sent < count; sent++) await new Promise((resolve) => client.write("x", resolve));
+}
+
+test("a paused connection keeps one read of ciphertext, which it reports, and not the records", async (t) => {
+  const { client, connection } = await openConnection(await openPort(t));
+  const count = 3000;
+  connection.pause();
+  await sendOneByteRecords(client, count);
+  await nextTurn();
+  assert.ok((connection.heldBytes ?? 0) >= 4 << 10 && (connection.heldBytes ?? 0) <= 36 << 10);
+
+  const steps = slowSteps(t, 1);
+  const received = new Promise<void>((resolve) => {
+    connection.onData = () => steps.take() === count && resolve();
+  });
+  connection.resume();
+  await received;
+  // Each of the two budgets of a turn ends after one step of 16 records.
+  assert.ok(steps.mostPerTurn <= 3 * 16, `${steps.mostPerTurn} records in one turn`);
+  assert.equal(connection.heldBytes, 0);
+});
+
+test("the last flights of handshakes are spread over turns too", async (t) => {
+  const port = await openPort(t);
+  const steps = slowSteps(t, 10);
+  const { push } = port.accepted;
+  port.accepted.push = (connection) => steps.take() && push.call(port.accepted, connection);
+  const echoes = await Promise.all(Array.from({ length: 20 }, () => port.sendHello("bob.pem")));
+  assert.deepEqual([new Set(echoes), steps.mostPerTurn], [new Set(["hello"]), 1]);
+});

@@ -1,0 +1,191 @@
+import type { Socket } from "node:net";
+import { Duplex } from "node:stream";
+import { clientKeyOf, type InputQueue, type InputReader, PacedInput } from "@vivarium/core/runtime";
+import { HANDSHAKE_RECORD, RecordScanner } from "./tls-records.ts";
+
+/**
+ * The most that a peer may send during its handshake. OpenSSL verifies every signature of a chain, even if it leads to no trusted
+ * CA, which takes up to 15 ms per KiB. Java accepts certificates of 32 KiB together (`jdk.tls.maxHandshakeMessageSize`).
+ */
+export const MAX_HANDSHAKE_BYTES = 40 << 10;
+/** A handshake that is larger than this continues in the queue for large ones. Most have less than 5 KiB. */
+export const LARGE_HANDSHAKE_BYTES = 8 << 10;
+/** The most records in one step. A record costs about as much with one byte as with a thousand. */
+const RECORDS_PER_STEP = 16;
+
+const TOO_LARGE = `it sent more than ${MAX_HANDSHAKE_BYTES >> 10} KiB in its TLS handshake: give it a shorter certificate chain`;
+const RENEGOTIATES = "it keeps trying to renegotiate TLS, which this server does not allow";
+
+type Callback = (error?: Error | null) => void;
+
+/** The queues in which the input of a port's connections waits. */
+export interface TlsQueues {
+  readonly handshakes: InputQueue;
+  readonly largeHandshakes: InputQueue;
+  readonly records: InputQueue;
+}
+
+export interface TlsTransportOptions {
+  /** A TCP socket that allows half-open connections. The transport takes over its input. */
+  readonly socket: Socket;
+  readonly queues: TlsQueues;
+  /** Creates the TLS socket on this transport. Called when the handshake's turn has come. */
+  onStart(): void;
+}
+
+/**
+ * The stream of ciphertext between an accepted TCP socket and its TLS socket. It passes the peer's records to OpenSSL a few
+ * at a time, as the port's queues have time for them.
+ *
+ *   TCP socket ─► PacedInput ─► this stream ─► TLS socket
+ *
+ * On a TCP socket, Node.js would run OpenSSL on all input as it arrives. That cannot be interrupted, and some of the work,
+ * such as verifying a chain or updating keys, emits no event.
+ */
+export class TlsTransport extends Duplex implements InputReader {
+  readonly #options: TlsTransportOptions;
+  readonly #input: PacedInput;
+  readonly #records = new RecordScanner();
+  readonly #restartSocket: Socket["_read"];
+  #handshakeBytes = 0;
+  /** The TLS socket, once its handshake is complete. */
+  #secured: Socket | null = null;
+  /** Whether the TLS socket has stopped reading. */
+  #isStopped = false;
+
+  constructor(options: TlsTransportOptions) {
+    // The TLS socket closes with this stream, so this must not close by itself while the TLS socket has unread input.
+    super({ allowHalfOpen: true, autoDestroy: false });
+    const { socket } = options;
+    this.#options = options;
+    this.#input = new PacedInput(clientKeyOf(socket.remoteAddress ?? ""), this);
+    // The socket's own buffer is bypassed, because it would keep each of a client's one-byte segments as an object.
+    this.#restartSocket = socket._read;
+    socket._read = () => {};
+    socket.push = (chunk: Uint8Array | null) => this.receive(chunk);
+    socket.on("close", () => this.destroy());
+  }
+
+  /** The memory held by input that waits, and by the copy of the output that the TCP socket has not sent yet. */
+  get heldBytes(): number {
+    return this.#input.heldBytes + this.#options.socket.writableLength;
+  }
+
+  /** Accepts a borrowed chunk from the TCP socket, or null at its end. Returns whether the socket may read more. */
+  receive(chunk: Uint8Array | null): boolean {
+    if (chunk !== null) return this.#input.receive(chunk);
+    // No signature is spent on a client that has given up while it waited, as many do in a reconnection storm.
+    if (this.#handshakeBytes === 0) this.destroy();
+    else this.#input.receiveEnd();
+    return false;
+  }
+
+  /** Call this when the handshake is complete. */
+  onSecure(secured: Socket): void {
+    this.#secured = secured;
+    secured.on("resume", () => this.#input.wake());
+  }
+
+  get queue(): InputQueue {
+    const { handshakes, largeHandshakes, records } = this.#options.queues;
+    if (this.#secured !== null) return records;
+    return this.#handshakeBytes < LARGE_HANDSHAKE_BYTES ? handshakes : largeHandshakes;
+  }
+
+  get readsAtOnce(): boolean {
+    return this.#secured !== null;
+  }
+
+  /** A paused TLS socket gets no more input. It would buffer up to 64 KiB, with an object for each record. */
+  get isReady(): boolean {
+    const secured = this.#secured;
+    return !this.#isStopped && (secured === null || secured.readableFlowing === true || secured.readableLength === 0);
+  }
+
+  readPart(bytes: Uint8Array): number {
+    return this.#secured === null ? this.#readHandshake(bytes) : this.#readRecords(bytes);
+  }
+
+  /** Passes on one record at a time, because those that follow the handshake do not count towards its limit. */
+  #readHandshake(bytes: Uint8Array): number {
+    const earlierBytes = this.#handshakeBytes;
+    const limitBytes = earlierBytes < LARGE_HANDSHAKE_BYTES ? LARGE_HANDSHAKE_BYTES : MAX_HANDSHAKE_BYTES;
+    if (earlierBytes === limitBytes) return this.#refuse(TOO_LARGE);
+    if (earlierBytes === 0) this.#options.onStart();
+    const part = bytes.subarray(0, limitBytes - earlierBytes);
+    let end = 0;
+    for (let count = 0; count < RECORDS_PER_STEP && end < part.length; count++) {
+      if (this.#secured !== null || this.destroyed) break;
+      const start = end;
+      end = this.#records.scan(part, start);
+      this.emit("data", part.subarray(start, end));
+    }
+    this.#handshakeBytes += end;
+    return end;
+  }
+
+  #readRecords(bytes: Uint8Array): number {
+    let end = 0;
+    for (let count = 0; count < RECORDS_PER_STEP && end < bytes.length; count++) {
+      const start = end;
+      end = this.#records.scan(bytes, start);
+      // OpenSSL refuses each attempt to renegotiate with an alert, and Node.js queues those without a limit.
+      if (this.#records.type === HANDSHAKE_RECORD) this.#handshakeBytes += end - start;
+    }
+    if (this.#handshakeBytes > MAX_HANDSHAKE_BYTES) return this.#refuse(RENEGOTIATES);
+    // Unlike `push`, this is always synchronous, so the chunk may be borrowed and its cost is charged to this step.
+    this.emit("data", end === bytes.length ? bytes : bytes.subarray(0, end));
+    return end;
+  }
+
+  #refuse(problem: string): number {
+    this.#input.close();
+    this.#options.socket.destroy(new Error(problem));
+    return 0;
+  }
+
+  readEnd(): void {
+    if (this.#secured === null) this.destroy();
+    else this.emit("end");
+  }
+
+  resumeSource(): void {
+    const { socket } = this.#options;
+    if (!socket.destroyed) this.#restartSocket.call(socket, 0);
+  }
+
+  override pause(): this {
+    this.#isStopped = true;
+    return this;
+  }
+
+  override resume(): this {
+    this.#isStopped = false;
+    this.#input.wake();
+    return this;
+  }
+
+  override _read(): void {}
+
+  override _write(chunk: Buffer, _encoding: BufferEncoding, callback: Callback): void {
+    this.#options.socket.write(chunk, callback);
+  }
+
+  override _writev(chunks: { chunk: Buffer }[], callback: Callback): void {
+    const { socket } = this.#options;
+    socket.cork();
+    for (const [index, { chunk }] of chunks.entries())
+      socket.write(chunk, index === chunks.length - 1 ? callback : undefined);
+    socket.uncork();
+  }
+
+  override _final(callback: Callback): void {
+    this.#options.socket.end(callback);
+  }
+
+  override _destroy(error: Error | null, callback: Callback): void {
+    this.#input.close();
+    this.#options.socket.destroy();
+    callback(error);
+  }
+}
