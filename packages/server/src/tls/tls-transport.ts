@@ -167,16 +167,18 @@ export class TlsTransport extends Duplex implements InputReader {
 
   override _read(): void {}
 
-  override _write(chunk: Buffer, _encoding: BufferEncoding, callback: Callback): void {
-    this.#options.socket.write(chunk, callback);
+  // Output goes straight to the TCP socket, which has a queue of its own.
+
+  override write(chunk: Buffer, encoding?: BufferEncoding | Callback, callback?: Callback): boolean {
+    return this.#options.socket.write(chunk, typeof encoding === "function" ? encoding : callback);
   }
 
-  override _writev(chunks: { chunk: Buffer }[], callback: Callback): void {
-    const { socket } = this.#options;
-    socket.cork();
-    for (const [index, { chunk }] of chunks.entries())
-      socket.write(chunk, index === chunks.length - 1 ? callback : undefined);
-    socket.uncork();
+  override cork(): void {
+    this.#options.socket.cork();
+  }
+
+  override uncork(): void {
+    this.#options.socket.uncork();
   }
 
   override _final(callback: Callback): void {
