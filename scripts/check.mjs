@@ -21,6 +21,7 @@ function tool(name, ...args) {
 // These modules are imported late, because they need an installed package.
 const apiReport = () => import("./api-report.mjs");
 const docComments = () => import("./doc-comments.mjs");
+const regularExpressions = () => import("./regular-expressions.mjs");
 const mutants = () => import("@vivarium/test-support/mutants");
 
 const build = tool("tsc", "-b");
@@ -36,6 +37,7 @@ const steps = {
   lint: tool("biome", "check", "--error-on-warnings", "."),
   spelling: tool("cspell", "--no-progress", "--no-summary"),
   hygiene: hygieneProblems,
+  regex: async () => (await regularExpressions()).regularExpressionProblems(),
   types: build,
   patches: patchProblems,
   javascript: javaScriptTypeProblems,

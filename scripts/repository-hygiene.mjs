@@ -180,6 +180,9 @@ function checkoutFiles() {
     .filter((path) => path !== "" && existsSync(join(root, path)));
 }
 
+/** Returns the source files of the packages, without tests and their helpers. */
+export const productFiles = () => checkoutFiles().filter(productSource);
+
 /** @returns {string[]} The violations, each with its file, location and message. */
 export function hygieneProblems() {
   const problems = brokenRules();

@@ -155,7 +155,7 @@ function usageMessage(command: Command, text: string): string {
   }
   return text
     .replace(/^error: /, "")
-    .replace(/^(unknown option '(?:--[^=']*|-[^-])).*'/s, "$1'")
+    .replace(/^(unknown option '(?:--[^=']*(?=[='])|-[^-])).*'/s, "$1'")
     .replace("\n(Did you mean", " (Did you mean");
 }
 

@@ -25,7 +25,10 @@ export function formatTable(rows: readonly (readonly string[])[], colAligns: ("l
   for (let start = 0; start < rows.length; start += BATCH_ROWS) {
     const table = new Table({ chars, style, colAligns });
     table.push(ruler, ...rows.slice(start, start + BATCH_ROWS).map((row) => [...row]));
-    text += `${table.toString().replace(/^.*\n/, "").replace(/ +$/gm, "")}\n`;
+    text += `${table
+      .toString()
+      .replace(/^.*\n/, "")
+      .replace(/(?<! ) +$/gm, "")}\n`;
   }
   return text;
 }

@@ -48,7 +48,7 @@ export function parseConnectString(text: string): ConnectTarget {
   const slash = rest.indexOf("/");
   const servers = slash === -1 ? rest : rest.slice(0, slash);
   const path = slash === -1 ? "/" : rest.slice(slash);
-  if (/[,;][^/]*:\d+/.test(path)) {
+  if (/[,;][^/,;]*:\d/.test(path)) {
     const hosts = rest.split(/[,;]/).map((entry) => entry.split("/")[0]?.trim());
     const chroot = /^[^,;]*/.exec(path)?.[0];
     throw new ClientOptionError(`${text}: the chroot must appear once, at the end; write ${hosts.join(",")}${chroot}`);
@@ -64,7 +64,7 @@ export function parseConnectString(text: string): ConnectTarget {
 export function parseHosts(text: string): Host[] {
   if (typeof text !== "string")
     throw new ClientOptionError(`the servers are ${describeArgument(text)}; write "host:port,host:port"`);
-  if (/[;\s]/.test(text.trim().replaceAll(/\s*,\s*/g, ","))) {
+  if (text.split(",").some((part) => /[;\s]/.test(part.trim()))) {
     const servers = text.split(/[;,\s]+/).filter((part) => part !== "");
     throw new ClientOptionError(`${text}: servers are separated by commas; write ${servers.join(",")}`);
   }

@@ -47,7 +47,7 @@ export interface Signature {
 
 /** Creates a signature. Its name is that of the first call in `usage`, not counting `multi()` or `multiRead()`. */
 export function signature(usage: string, maxArguments: number, options: Signature["options"] = {}): Signature {
-  const name = /(\w+)\((?!\)\.)/.exec(usage)?.[1] ?? usage;
+  const name = /\b(\w+)\((?!\)\.)/.exec(usage)?.[1] ?? usage;
   return { name, maxArguments, options, usage };
 }
 

@@ -28,7 +28,7 @@ export function isRefusal(output: string): boolean {
 
 /** Parses `cons`. Skips connections without a session, such as the one that sent the command. */
 export function parseConnections(output: string): ConnectedClient[] {
-  return [...output.matchAll(/^ *\/(.+)\[\d+\]\((.*)\)$/gm)].flatMap(([, address = "", list = ""]) => {
+  return [...output.matchAll(/^ *\/([^\s(]+)\[\d+\]\((.*)\)$/gm)].flatMap(([, address = "", list = ""]) => {
     const fields = Object.fromEntries(list.split(",").map((part) => part.split("=")));
     if (fields["sid"] === undefined) return [];
     return {
@@ -55,7 +55,7 @@ export function parseDump(output: string): Dump {
   // Not ^ and $ with the m flag: they also match at U+2028, which a path may contain.
   const [sessions = "", owned = ""] = output.split(/(?<![^\n])(?:Connections dump|ephemeral nodes dump):\n/);
   return {
-    sessions: [...sessions.matchAll(/^\s*(0x[0-9a-f]+)(?:\t\d+ms)?$/gm)].map(([, id = ""]) => id),
+    sessions: [...sessions.matchAll(/^[ \t]*(0x[0-9a-f]+)(?:\t\d+ms)?$/gm)].map(([, id = ""]) => id),
     ephemerals: parsePathsBySession(owned),
   };
 }

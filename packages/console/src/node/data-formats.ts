@@ -102,7 +102,7 @@ function hexText(bytes: Uint8Array): string {
 /** Parses a hex dump. The offset and ASCII columns are ignored. */
 function hexBytes(text: string): Uint8Array {
   const pairs = text.split("\n").flatMap((line, nth) => {
-    const digits = line.replace(/^[\da-f]{8} {2}/i, "").replace(/\|.*$/, "");
+    const digits = line.replace(/^[\da-f]{8} {2}/i, "").replace(/\|.*/s, "");
     const linePairs = digits.trim() === "" ? [] : digits.trim().split(/\s+/);
     const invalidPair = linePairs.find((pair) => !/^[\da-f]{2}$/i.test(pair));
     if (invalidPair !== undefined)
@@ -119,6 +119,7 @@ export function prettyPrint(text: string, format: Format): string | undefined {
     JSON.parse(text);
     // Replace strings and numbers with placeholders first, because `JSON.parse` would round large numbers.
     const tokens: string[] = [];
+    // regex-exception: the text is valid JSON, so each string ends and no attempt fails.
     const skeleton = text.replace(/"(?:[^"\\]|\\.)*"|[-\d][\d.eE+-]*/g, (token) => `"w${tokens.push(token) - 1}"`);
     return JSON.stringify(JSON.parse(skeleton), null, 2).replace(/"w(\d+)"/g, (_, nth) => tokens[nth] ?? "");
   } catch {

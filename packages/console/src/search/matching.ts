@@ -14,7 +14,9 @@ const CONTEXT_CHARACTERS = 60;
 /** Compiles a pattern: `/…/` is a regular expression, and anything else is case-insensitive literal text. */
 export function compilePattern(pattern: string): RegExp {
   const literal = /^\/(.+)\/(i?)$/.exec(pattern);
+  // regex-exception: the operator types the pattern, and it runs in the browser.
   if (literal?.[1] !== undefined) return new RegExp(literal[1], literal[2]);
+  // regex-exception: escaped text has no repetitions.
   return new RegExp(pattern.replace(/[.*+?^${}()|[\]\\]/g, "\\$&"), "i");
 }
 

@@ -44,6 +44,7 @@ export function cpuLimitCores(): number {
 /** Returns the lowest CPU quota of this process's cgroup and its ancestors, in cores. It is infinite if there is none. */
 export function cgroupQuotaCores(read: ReadText): number {
   const groups = read("/proc/self/cgroup") ?? "";
+  // regex-exception: the kernel writes the list of controllers, which is short.
   const version1 = /^\d+:(?:[^:\n]*,)?cpu(?:,[^:\n]*)?:(.*)$/m.exec(groups)?.[1];
   const names = (version1 ?? /^0::(.*)$/m.exec(groups)?.[1] ?? "").split("/").filter((name) => name !== "");
   const root = version1 === undefined ? "/sys/fs/cgroup" : "/sys/fs/cgroup/cpu";

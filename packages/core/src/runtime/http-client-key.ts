@@ -4,7 +4,7 @@
  * freely. The key is itself an address, which has the same key.
  */
 export function clientKeyOf(address: string): string {
-  const plain = address.replace(/%.*$/, "").replace(/^::ffff:(?=\d+\.)/i, "");
+  const plain = address.replace(/%.*/s, "").replace(/^::ffff:(?=\d+\.)/i, "");
   if (!plain.includes(":")) return plain;
   const [before = [], after = []] = plain.split("::").map((half) => half.match(/[^:]+/g) ?? []);
   const zeros = new Array<string>(Math.max(0, 8 - before.length - after.length)).fill("0");

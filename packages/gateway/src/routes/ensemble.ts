@@ -137,6 +137,8 @@ const clients = route({
 });
 
 const MAX_SESSIONS = 200;
+/** From 1 to `MAX_SESSIONS` IDs. */
+const SESSION_LIST = /^0x[0-9a-f]{1,16}(,0x[0-9a-f]{1,16}){0,199}$/;
 
 const addresses = route({
   method: "GET",
@@ -145,7 +147,7 @@ const addresses = route({
   query: z.strictObject({
     sessions: z
       .string()
-      .regex(new RegExp(`^0x[0-9a-f]{1,16}(,0x[0-9a-f]{1,16}){0,${MAX_SESSIONS - 1}}$`), {
+      .regex(SESSION_LIST, {
         error: `expected up to ${MAX_SESSIONS} session IDs such as 0x1a2b, separated by commas`,
       })
       .describe(`Up to ${MAX_SESSIONS} session IDs, separated by commas.`),

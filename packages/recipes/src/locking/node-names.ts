@@ -29,8 +29,18 @@ const RECREATES_PARENTS: Readonly<Record<NodeNameFormat, boolean>> = {
   go: true,
 };
 
-const SEQUENCE = "(\\d{10}|-\\d{9,10})$";
-const SEQUENTIAL = new RegExp(SEQUENCE);
+/** The end of a sequential name. It is one character longer only for the lowest numbers after an overflow. */
+const SEQUENCE = /^(?:\d{10}|-\d{9,10})$/;
+const SEQUENCE_LENGTHS = [11, 10];
+
+/** Returns the sequence number that follows `text` at the end of a name. It reads only the end, because names can be long. */
+function sequenceAfter(text: string, name: string): number | undefined {
+  for (const length of SEQUENCE_LENGTHS) {
+    const digits = name.slice(-length);
+    if (SEQUENCE.test(digits) && name.endsWith(text, name.length - digits.length)) return Number(digits);
+  }
+  return undefined;
+}
 
 /** A holder or waiter in a wait queue. */
 export interface Member<Kind extends string = string> {
@@ -65,7 +75,9 @@ export function compareSequence(a: Member, b: Member): number {
 export class NodeNames<Kind extends string> {
   readonly format: NodeNameFormat;
   readonly #kinds: KindNames<Kind>;
-  readonly #patterns: readonly (readonly [Kind, RegExp])[];
+  readonly #texts: readonly (readonly [Kind, string])[];
+  /** How each name starts. */
+  readonly #start: string;
 
   /**
    * Selects the names that `recipe` defines for `format`.
@@ -78,11 +90,8 @@ export class NodeNames<Kind extends string> {
     }
     this.format = format;
     this.#kinds = kinds;
-    const begin = format === "zookeeper" ? "^x-.*?" : "";
-    this.#patterns = Object.entries<string>(kinds).map(([kind, text]) => [
-      kind as Kind,
-      new RegExp(`${begin}${text}${SEQUENCE}`),
-    ]);
+    this.#texts = Object.entries<string>(kinds) as [Kind, string][];
+    this.#start = format === "zookeeper" ? "x-" : "";
   }
 
   /** Whether the format's library keeps working after the server has deleted an empty parent. */
@@ -102,9 +111,10 @@ export class NodeNames<Kind extends string> {
 
   /** Parses a node name. Returns undefined if it does not match this recipe and format. */
   parse(name: string): Member<Kind> | undefined {
-    for (const [kind, pattern] of this.#patterns) {
-      const digits = pattern.exec(name)?.[1];
-      if (digits !== undefined) return { name, kind, sequence: Number(digits) };
+    if (!name.startsWith(this.#start)) return undefined;
+    for (const [kind, text] of this.#texts) {
+      const sequence = sequenceAfter(text, name.slice(this.#start.length));
+      if (sequence !== undefined) return { name, kind, sequence };
     }
     return undefined;
   }
@@ -114,6 +124,6 @@ export class NodeNames<Kind extends string> {
    * ignored.
    */
   static isForeign(name: string): boolean {
-    return SEQUENTIAL.test(name);
+    return sequenceAfter("", name) !== undefined;
   }
 }

@@ -34,7 +34,7 @@ export async function countHolders(
 
 /** Counts the first leases without those of a request that is not complete. The nodes of one request differ only in their numbers. */
 function wholeRequests(leases: readonly { readonly path: string }[], count: number): number {
-  const waitingPrefix = leases[count]?.path.replace(/\d+$/, "");
+  const waitingPrefix = leases[count]?.path.replace(/\d{1,10}$/, "");
   if (waitingPrefix === undefined) return leases.length;
   return leases.findIndex(({ path }) => path.startsWith(waitingPrefix));
 }

@@ -41,7 +41,7 @@ export interface Entry extends Member, EntryLabel {
 export interface EntryNames {
   /** Returns the start of the name, which encodes the rank and the id. */
   readonly prefix: (label: EntryLabel) => string;
-  /** Matches a name, with the named groups `rank`, `id`, `failures`, `dueMs` and `sequence`. */
+  /** Matches the prefix, with the named groups `rank` and `id`. */
   readonly pattern: RegExp;
   /** Parses the `rank` group. */
   readonly rankOf?: (text: string) => number;
@@ -49,19 +49,18 @@ export interface EntryNames {
   readonly isRankedByTime?: boolean;
 }
 
-const RETRY = "(?:retry-(?<failures>\\d+)-(?<dueMs>\\d+)-)?";
-const SEQUENCE = "(?<sequence>\\d{10}|-\\d{9,10})$";
-const named = (pattern: string): RegExp => new RegExp(`^${pattern}${RETRY}${SEQUENCE}`);
+/** Matches what follows the prefix. */
+const SUFFIX = /^(?:retry-(?<failures>\d+)-(?<dueMs>\d+)-)?(?<sequence>\d{10}|-\d{9,10})$/;
 
 const curatorPriority: EntryNames = {
   prefix: ({ rank }) => `queue-${rank < 0 ? 0 : 1}${(rank >>> 0).toString(16).toUpperCase().padStart(8, "0")}`,
-  pattern: named("queue-[01](?<rank>[0-9A-F]{8})"),
+  pattern: /^queue-[01](?<rank>[0-9A-F]{8})/,
   rankOf: (text) => Number.parseInt(text, 16) | 0,
 };
 
 const kazoo: EntryNames = {
   prefix: ({ rank }) => `entry-${String(rank).padStart(3, "0")}-`,
-  pattern: named("entry-(?<rank>\\d{3})-"),
+  pattern: /^entry-(?<rank>\d{3})-/,
   rankOf: Number,
 };
 
@@ -71,17 +70,17 @@ const KAZOO_RANK = 100;
 export const PLAIN: Readonly<Record<QueueFormat, EntryNames>> = {
   curator: {
     prefix: ({ id }) => (id === undefined ? "queue-" : `queue-|${id}|`),
-    pattern: named("queue-(?:\\|(?<id>[^|]*)\\|)?"),
+    pattern: /^queue-(?:\|(?<id>[^|]*)\|)?/,
   },
   kazoo: { ...kazoo, prefix: () => kazoo.prefix({ rank: KAZOO_RANK }) },
-  zookeeper: { prefix: () => "qn-", pattern: named("qn-") },
+  zookeeper: { prefix: () => "qn-", pattern: /^qn-/ },
 };
 
 export const PRIORITY: Readonly<Partial<Record<QueueFormat, EntryNames>>> = { curator: curatorPriority, kazoo };
 
 export const DELAY: EntryNames = {
   prefix: ({ rank }) => `queue-|${rank.toString(16).toUpperCase().padStart(8, "0")}|`,
-  pattern: named("queue-\\|(?<rank>[0-9A-F]+)\\|"),
+  pattern: /^queue-\|(?<rank>[0-9A-F]+)\|/,
   rankOf: (text) => Number.parseInt(text, 16),
   isRankedByTime: true,
 };
@@ -95,9 +94,11 @@ export function namePrefix({ prefix, isRankedByTime }: EntryNames, label: EntryL
 
 /** Parses an entry name. Returns undefined if it does not match the format. */
 export function parseEntry({ pattern, rankOf, isRankedByTime }: EntryNames, name: string): Entry | undefined {
-  const groups = pattern.exec(name)?.groups;
-  if (groups === undefined) return undefined;
-  const { rank: rankText, id, failures = 0, dueMs = 0, sequence } = groups;
+  const start = pattern.exec(name);
+  const suffix = start === null ? undefined : SUFFIX.exec(name.slice(start[0].length))?.groups;
+  if (suffix === undefined) return undefined;
+  const { rank: rankText, id } = start?.groups ?? {};
+  const { failures = 0, dueMs = 0, sequence } = suffix;
   const rank = rankText !== undefined && rankOf !== undefined ? rankOf(rankText) : 0;
   return {
     name,

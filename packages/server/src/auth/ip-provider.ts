@@ -40,7 +40,7 @@ export class IpProvider implements AuthProvider {
  * not compressed, because Java does not compress them and clients compare the strings.
  */
 export function ipId(remoteAddress: string): Id {
-  const withoutZone = remoteAddress.replace(/%.*$/, "");
+  const withoutZone = remoteAddress.replace(/%.*/s, "");
   const address = withoutZone.replace(/^::ffff:(?=\d+\.)/i, "");
   return { scheme: "ip", id: address.includes(":") ? (parseAddress(address)?.toNormalizedString() ?? "") : address };
 }

@@ -19,7 +19,7 @@ export class BackupKey {
    */
   constructor(content: Uint8Array, file: string) {
     const secret = Buffer.from(content);
-    const end = /[\r\n]*$/.exec(secret.toString("latin1"))?.index ?? secret.length;
+    const end = /(?<![\r\n])[\r\n]*$/.exec(secret.toString("latin1"))?.index ?? secret.length;
     if (end < MIN_SECRET_BYTES) {
       throw new BackupError(
         `${file} has ${end} bytes, but a key needs at least ${MIN_SECRET_BYTES}`,

@@ -37,7 +37,7 @@ const JAAS = "java.security.auth.login.config";
 const directoryRule =
   ({ field, variable }: (typeof DATA_DIRECTORIES)[number]): Rule =>
   (value, config) =>
-    `${config[field]}/`.startsWith(value.replace(/\/*$/, "/"))
+    `${config[field]}/`.startsWith(value.replace(/(?<!\/)\/*$/, "/"))
       ? undefined
       : `Set ${variable}=${value}, or ${field} in zoo.cfg`;
 
@@ -171,7 +171,7 @@ export function checkConfluentVariables(check: ConfluentCheck): ConfigProblem[] 
   }
   // Our image has no such directories, so they are the old volumes.
   for (const { directory, field, variable } of isInImage ? DATA_DIRECTORIES : []) {
-    if (!exists(directory) || config[field].replace(/\/+$/, "") === directory) continue;
+    if (!exists(directory) || config[field].replace(/(?<!\/)\/+$/, "") === directory) continue;
     const message = `is set and ${directory} exists, but ${field} is ${config[field]}, so the server would start without that data`;
     refuse(portVariable, `Set ${variable}=${directory}, or ${field} in zoo.cfg`, message);
   }

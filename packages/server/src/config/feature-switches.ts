@@ -74,9 +74,10 @@ const FEATURES: readonly Feature[] = [
     "admin.forceHttps",
     "admin.portUnification",
   ),
-  ...["ssl.", "ssl.quorum."].flatMap((prefix) =>
-    ["crl", "ocsp"].map((check) => feature(new RegExp(`^${prefix}${check}\\.`), "true", `${prefix}${check}`)),
-  ),
+  feature(/^ssl\.crl\./, "true", "ssl.crl"),
+  feature(/^ssl\.ocsp\./, "true", "ssl.ocsp"),
+  feature(/^ssl\.quorum\.crl\./, "true", "ssl.quorum.crl"),
+  feature(/^ssl\.quorum\.ocsp\./, "true", "ssl.quorum.ocsp"),
   feature(/^quorum\.auth\..*(?:saslLoginContext|servicePrincipal)$/, "true", "quorum.auth.enableSasl"),
   feature(/^enforce\.auth\.schemes$/, "true", "enforce.auth.enabled", "sessionRequireClientSASLAuth"),
   feature(/^audit\./, "true", "audit.enable"),

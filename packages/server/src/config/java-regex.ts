@@ -24,6 +24,7 @@ export function compileJavaRegex(pattern: string): JavaRegex {
   const parser = new Parser(pattern);
   const source = parser.parse();
   const { groupCount, groupNumbers } = parser;
+  // regex-exception: the operator configures the pattern. It matches the names of authenticated peers.
   return { find: new RegExp(source, "v"), whole: new RegExp(`^(?:${source})$`, "v"), groupCount, groupNumbers };
 }
 
@@ -37,6 +38,7 @@ export function compileJavaReplacement(
   { replacement, all }: { readonly replacement: string; readonly all: boolean },
 ): (text: string) => string {
   const parts = replacementParts(regex, replacement);
+  // regex-exception: the operator configures the pattern.
   const search = new RegExp(regex.find.source, all ? "gv" : "v");
   const expand = (...groups: (string | undefined)[]) =>
     parts.map((part) => (typeof part === "string" ? part : (groups[part] ?? ""))).join("");
@@ -129,6 +131,7 @@ function unsupported(construct: string): never {
  * `\E` applies to the last quoted character.
  */
 function withoutQuotes(pattern: string): string {
+  // regex-exception: the operator configures the pattern.
   return pattern.replace(/\\Q(.*?)(?:\\E|$)|\\./gs, (whole, quoted: string | undefined) =>
     quoted === undefined
       ? whole

@@ -76,7 +76,7 @@ export function decimal(options: { readonly min?: number; readonly max?: number 
   return {
     label: "decimal",
     parse(text) {
-      const value = /^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?$/.test(text) ? Number(text) : Number.NaN;
+      const value = /^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][+-]?[0-9]+)?$/.test(text) ? Number(text) : Number.NaN;
       return value >= min && value <= max ? { value } : { problem: `a decimal number${range}, for example 0.33` };
     },
   };
@@ -165,9 +165,9 @@ export const pattern: Kind<RegExp> = {
 export const host: Kind<string> = {
   label: "host name or address",
   parse(text) {
-    const value = /^\[(.*:.*)\]$/.exec(text)?.[1] ?? text;
+    const value = /^\[([^:]*:.*)\]$/.exec(text)?.[1] ?? text;
     const isHost = value.includes(":")
-      ? /^[0-9a-f:.]*:[0-9a-f:.]*:[0-9a-f:.]*(%.+)?$/i.test(value)
+      ? /^[0-9a-f.]*:[0-9a-f.]*:[0-9a-f:.]*(%.+)?$/i.test(value)
       : /^[^\s[\]]+$/.test(value);
     return isHost ? { value } : { problem: "a host name or address, without a port" };
   },
@@ -219,8 +219,8 @@ export const ensembleLinks: Kind<readonly EnsembleLink[]> = {
     const expected = "comma-separated names: production for this ensemble, staging=https://host:9998 for another";
     const items = text.split(",").filter((item) => item.trim() !== "");
     const links = items.map((item) => {
-      const [, name = "", url = null] = /^\s*([^=]*?)\s*(?:=\s*(https?:\/\/[^\s/]+.*?)\/?\s*)?$/.exec(item) ?? [];
-      return { name, url };
+      const [, name = "", url] = /^([^=]*)(?:=\s*(https?:\/\/[^\s/].*))?$/.exec(item.trim()) ?? [];
+      return { name: name.trim(), url: url?.replace(/\/$/, "") ?? null };
     });
     return links.every(({ name }) => name !== "") ? { value: links } : { problem: expected };
   },

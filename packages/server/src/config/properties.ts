@@ -47,7 +47,7 @@ export function withoutEntries(text: string, isUnwanted: (key: string) => boolea
   for (const line of text.split(/(?<=\n|\r(?!\n))/)) {
     entry += line;
     const isComment = /^[ \t\f]*[#!]/.test(entry);
-    if (!isComment && endsWithContinuation(line.replace(/[\r\n]+$/, ""))) continue;
+    if (!isComment && endsWithContinuation(line.replace(/(?<![\r\n])[\r\n]+$/, ""))) continue;
     const key = parseProperties(entry)[0]?.key;
     if (key === undefined || !isUnwanted(key)) kept.push(entry);
     entry = "";
@@ -83,7 +83,7 @@ function withoutLeadingBlanks(line: string): string {
 }
 
 function endsWithContinuation(line: string): boolean {
-  const backslashes = /\\*$/.exec(line)?.[0].length ?? 0;
+  const backslashes = /(?<!\\)\\*$/.exec(line)?.[0].length ?? 0;
   return backslashes % 2 === 1;
 }
 

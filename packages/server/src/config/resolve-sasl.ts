@@ -66,6 +66,7 @@ const isDigest = (className: string): boolean => /(^|\.)(Digest|Plain)LoginModul
 const isKerberos = (className: string): boolean => /(^|\.)Krb5LoginModule$/.test(className);
 
 /** A `${name}` placeholder. As in Java, doubled braces are not expanded. */
+// regex-exception: the operator writes the JAAS file.
 const PROPERTY = /\$\{(?!\{)([^}]*)\}/g;
 const MALFORMED_VERIFIER = /^SCRAM-SHA-256\$(?!\d{1,7}:[A-Za-z0-9+/=]+\$[A-Za-z0-9+/=]{44}:[A-Za-z0-9+/=]{44}$)/;
 

@@ -35,7 +35,7 @@ const MAX_CACHED_SESSIONS = 1000;
 export function quoted(text: string): string {
   if (HARMLESS.test(text)) return `"${text}"`;
   const json = JSON.stringify(text);
-  return CONTROL_CHARACTER.test(json) ? json.replace(ALL_CONTROL_CHARACTERS, escaped) : json;
+  return json.replace(CONTROL_CHARACTERS, escaped);
 }
 
 /** Quotes a path only if it contains whitespace, quotes or control characters. */
@@ -44,8 +44,7 @@ export const pathText = (path: string): string => (path === "" || NEEDS_QUOTES.t
 /** The fast path: printable ASCII that needs no escaping. */
 const HARMLESS = /^[ !#-[\]-~]*$/;
 const NEEDS_QUOTES = /[\p{C}\p{Z}"]/u;
-const CONTROL_CHARACTER = /[\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/;
-const ALL_CONTROL_CHARACTERS = new RegExp(CONTROL_CHARACTER, "g");
+const CONTROL_CHARACTERS = /[\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 
 /** Formats text in quotes, and binary data as unquoted base64. */

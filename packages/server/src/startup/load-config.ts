@@ -65,7 +65,7 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
     await readSibling("unlisted"),
   ];
   const idFile = referencedFiles.dataDir && join(referencedFiles.dataDir, "myid");
-  const assumedId = options.assumesId ? /^\s*server\.(\d+)/m.exec(dynamic?.text ?? text ?? "")?.[1] : undefined;
+  const assumedId = options.assumesId ? /^[ \t\f]*server\.(\d+)/m.exec(dynamic?.text ?? text ?? "")?.[1] : undefined;
   const myid = idFile === undefined ? undefined : await loadIdFile(disk, idFile, assumedId);
   // Without zoo.cfg, the server is embedded or for development, and must not pick up a file in the home directory.
   const hasJaas = (file !== undefined || referencedFiles.properties.has(JAAS_FILE)) && (only?.test(JAAS_FILE) ?? true);

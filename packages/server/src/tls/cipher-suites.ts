@@ -56,6 +56,7 @@ function isAcceptedByOpenssl(cipher: string): boolean {
  * unchanged.
  */
 function opensslName(name: string): string {
+  // regex-exception: the operator configures the name.
   const [, exchange, cipher] = /^(?:TLS|SSL)_(.+)_WITH_(.+)$/.exec(name) ?? [];
   if (exchange === undefined || cipher === undefined) return name;
   const short = cipher

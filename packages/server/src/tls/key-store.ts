@@ -76,6 +76,7 @@ async function readEntries(bytes: Buffer, password: string): Promise<StoredEntri
  */
 function readPem(text: string, passphrase: string): StoredEntries {
   const blocks = (kind: string) =>
+    // regex-exception: the operator supplies the file.
     text.match(new RegExp(`-----BEGIN ${kind}-----.*?-----END ${kind}-----`, "gs")) ?? [];
   try {
     const certificates = blocks("(?:TRUSTED |X509 )?CERTIFICATE").map((block) => new X509Certificate(block));

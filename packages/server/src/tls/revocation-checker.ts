@@ -124,6 +124,7 @@ function publicAuthorities(): Promise<X509Certificate[]> {
   // Like Node.js, this continues without a file that cannot be read.
   publicCertificates ??= readFile(process.env["NODE_EXTRA_CA_CERTS"] ?? "", "latin1")
     .catch(() => "")
+    // regex-exception: the operator supplies the file.
     .then((text) => text.match(/-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs) ?? [])
     .then((extra) => [...rootCertificates, ...extra].map((pem) => new X509Certificate(pem)));
   return publicCertificates;

@@ -181,11 +181,12 @@ async function passwordOf(files: TlsFiles, store: "keyStore" | "trustStore"): Pr
   if (path === undefined) return files.settings[`${store}Password`] ?? "";
   // Editors add a final newline, which is not part of the password.
   return forSetting(files, `${store}.passwordPath`, path, async () =>
-    (await readFile(path, "utf8")).replace(/[\r\n]+$/, ""),
+    (await readFile(path, "utf8")).replace(/(?<![\r\n])[\r\n]+$/, ""),
   );
 }
 
 async function readRevocationLists(path: string): Promise<string[]> {
+  // regex-exception: the operator supplies the file.
   const lists = (await readFile(path, "latin1")).match(/-----BEGIN X509 CRL-----.*?-----END X509 CRL-----/gs);
   if (lists === null)
     throw new KeyStoreError(

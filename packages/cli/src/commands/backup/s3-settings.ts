@@ -23,10 +23,13 @@ const DEFAULT_TIMEOUT_MS = 60_000;
 export function readS3Settings(url: string, environment: NodeJS.ProcessEnv): S3Settings {
   // An empty variable counts as unset, because templates often render one.
   const read = (...names: string[]) => names.map((name) => environment[name]).find(Boolean);
-  const [bucket = "", ...segments] = url.slice("s3://".length).replace(/\/+$/, "").split("/");
+  const [bucket = "", ...segments] = url
+    .slice("s3://".length)
+    .replace(/(?<!\/)\/+$/, "")
+    .split("/");
   if (!/^[\w][\w.-]*$/.test(bucket) || segments.some((segment) => /^\.{0,2}$|[?#\\]/.test(segment))) {
     throw new BackupError(
-      `${url.replace(/\/\/.*@/, "//")} is not a valid S3 location`,
+      `${url.replace(/^s3:\/\/.*@/is, "s3://")} is not a valid S3 location`,
       "Use s3://BUCKET/PREFIX. Set the server in AWS_ENDPOINT_URL, and the credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
     );
   }

@@ -50,8 +50,8 @@ class Sampler implements MemberState {
    */
   async sample(): Promise<number | undefined> {
     const metrics = await this.#query("mntr");
-    const metric = (name: string) => new RegExp(`^zk_${name}\\t(\\d+)$`, "m").exec(metrics)?.[1];
-    const [digest, digestZxid] = [metric("tree_digest"), metric("tree_digest_zxid")];
+    const digest = /^zk_tree_digest\t(\d+)$/m.exec(metrics)?.[1];
+    const digestZxid = /^zk_tree_digest_zxid\t(\d+)$/m.exec(metrics)?.[1];
     if (digest !== undefined && digestZxid !== undefined) this.digests.set(Number(digestZxid), BigInt(digest));
 
     const status = await this.#query("srvr");

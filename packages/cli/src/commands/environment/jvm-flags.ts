@@ -9,6 +9,7 @@ const splitLikeShell = (text: string): string[] => text.match(/[^ \t\n]+/g) ?? [
 
 /** Splits a variable as the JVM does: quotes are removed, and white space between them is kept. */
 const splitLikeJvm = (text: string): string[] =>
+  // regex-exception: the operator sets the variable.
   (text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []).map((token) => token.replace(/"([^"]*)"|'([^']*)'/g, "$1$2"));
 
 /** The environment variables that hold JVM options, and how each is split. Later ones override earlier ones. */

@@ -131,6 +131,7 @@ function createFormatter(selection: Selection, asJson: boolean): Parameters<type
 
 function patternOf(text: string, ignoresCase: boolean): RegExp {
   try {
+    // regex-exception: the operator types the pattern.
     return new RegExp(text, ignoresCase ? "iu" : "u");
   } catch (error) {
     throw new UsageError(`${(error as Error).message}.`);

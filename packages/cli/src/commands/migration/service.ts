@@ -45,6 +45,7 @@ const STOP_WITHIN_MS = 60_000;
 /** Commands that start the server as the calling user. A service manager needs root, and switches the user itself. */
 const DIRECT_LAUNCHER = /^\s*(\w+=\S*\s+)*(npx\s+|(ba)?sh\s+)?(\S*\/)?(zkServer\.sh|vivarium)(\s|$)/;
 /** A call of zkServer.sh with no other command before or after it. */
+// regex-exception: the operator types the command.
 const ZK_SERVER = /^\s*(\w+=\S*\s+)*((ba)?sh\s+)?(\S*\/)?zkServer\.sh(\s[^;&|]*)?$/;
 
 export interface CommandServiceOptions {

@@ -155,6 +155,7 @@ export const accessList: ArgumentType<ACL[]> = {
   label: "acl",
   // A switch without a name could be unquoted data, as in `create /light turned on`, which zkCli rejects.
   accepts: (token) => !/^(ephemeral|sequence|recursive|async)=(true|false)$/i.test(token),
+  // regex-exception: the operator types the ACL.
   read: (token) => token.split(/(?<=:[cdrwa]*)(?:,|\s+(?=\w+:))|,(?=\w+:)/).map(readEntry),
 };
 

@@ -62,7 +62,7 @@ async function fetchStatus(shell: Shell, server: string, extraWord?: "mntr"): Pr
     const all =
       extraWord === undefined ? response : `${response}\n${await sendFourLetterWord(shell, server, extraWord)}`;
     const fields = Object.fromEntries(
-      [...all.matchAll(/^([^:\t\n]+)(?:: |\t)(.*)$/gm)].map(([, name = "", text = ""]) => [name, text]),
+      [...all.matchAll(/^([^:\t\n\r\u2028\u2029]+)(?:: |\t)(.*)$/gm)].map(([, name = "", text = ""]) => [name, text]),
     );
     return { server, fields, problem: fields["Mode"] === undefined ? response.trim() : "" };
   } catch (error) {

@@ -37,7 +37,7 @@ async function endpoints(shell: Shell, hosts: string | undefined): Promise<Map<s
     if (/whitelist/.test(response))
       throw new ShellUsageError(`${server} does not allow cons. Add it to 4lw.commands.whitelist.`);
     if (response.startsWith("cons is not executed")) throw new ShellUsageError(`${server}: ${response.trim()}`);
-    for (const [, address = "", id = ""] of response.matchAll(/^\s*\/(.+?)\[.*\bsid=(\w+)/gm))
+    for (const [, address = "", id = ""] of response.matchAll(/^ *\/([^\s(]+)\[\d+\]\([^\s(]*\bsid=(\w+)/gm))
       addressBySession.set(id, address);
   }
   return addressBySession;

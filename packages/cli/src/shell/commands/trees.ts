@@ -131,6 +131,7 @@ const grepCommand = (name: string, ignoreCase: boolean): Command =>
  */
 function patternOf(text: string, flags = ""): RegExp {
   try {
+    // regex-exception: the operator types the pattern.
     return new RegExp(text, flags);
   } catch (error) {
     throw new ShellUsageError(

@@ -10,6 +10,7 @@ export interface Token {
 }
 
 /** Only ASCII whitespace separates tokens. A name or a value can contain other spaces, such as U+00A0. */
+// regex-exception: the operator types the line.
 const TOKEN = /\$'((?:[^'\\]|\\[\s\S])*)'(?=[ \t-\r]|$)|"([^"]*)"|'([^']*)'|([^ \t-\r"'][^ \t-\r]*)|(["'][\s\S]*)/g;
 
 const ESCAPE = /\\(x[0-9a-fA-F]{1,2}(?:\\x[0-9a-fA-F]{1,2})*|u[0-9a-fA-F]{1,4}|[\s\S])/g;
@@ -64,13 +65,14 @@ function unescaped(text: string): string {
 }
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not reach a terminal
-const UNPRINTABLE = /[\x00-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069\ufeff]/;
+const UNPRINTABLE = /[\x00-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069\ufeff]/g;
+const isPrintable = (text: string): boolean => text.search(UNPRINTABLE) === -1;
 
 /** Quotes and escapes `text` if necessary, so that it parses as one token. */
 export function quoted(text: string): string {
-  if (/^[^\s"'$-]\S*$/.test(text) && !UNPRINTABLE.test(text)) return text;
-  if (UNPRINTABLE.test(text) || text.includes("'")) {
-    const inside = text.replace(/['\\]/g, "\\$&").replace(new RegExp(UNPRINTABLE, "g"), escaped);
+  if (/^[^\s"'$-]\S*$/.test(text) && isPrintable(text)) return text;
+  if (!isPrintable(text) || text.includes("'")) {
+    const inside = text.replace(/['\\]/g, "\\$&").replace(UNPRINTABLE, escaped);
     return `$'${inside}'`;
   }
   return `'${text}'`;
@@ -78,14 +80,12 @@ export function quoted(text: string): string {
 
 /** Escapes control and invisible characters to prevent terminal escape injection. Keeps newlines and tabs. */
 export function escapeForTerminal(text: string): string {
-  return UNPRINTABLE.test(text)
-    ? text.replace(new RegExp(UNPRINTABLE, "g"), (char) => (/[\n\t]/.test(char) ? char : escaped(char)))
-    : text;
+  return text.replace(UNPRINTABLE, (char) => (/[\n\t]/.test(char) ? char : escaped(char)));
 }
 
 /** Like `escapeForTerminal`, but uses JSON escapes, so that valid JSON stays valid. */
 export const escapeJsonForTerminal = (text: string): string =>
-  text.replace(new RegExp(UNPRINTABLE, "g"), (char) => escapeForTerminal(char).replace("\\x", "\\u00"));
+  text.replace(UNPRINTABLE, (char) => escapeForTerminal(char).replace("\\x", "\\u00"));
 
 function escaped(char: string): string {
   const code = char.charCodeAt(0);

@@ -17,6 +17,7 @@ import { LineEditor } from "./line-editor.ts";
 export type InteractiveOptions = RunShellOptions & { readonly invocation: Invocation };
 
 /** Matches a password in a zk-shell ACL or in the URL of another ensemble. */
+// regex-exception: the operator types the line.
 const PASSWORD = /username_password:|zks?:\/\/\S*@/;
 
 /**

@@ -75,7 +75,7 @@ export async function openLocation(arg: string, shell: Shell): Promise<Location>
   if (scheme === "json") return treeFile(rest.slice(0, slash).replaceAll("!", "/"), root === "/" ? "" : root);
   if (scheme !== "zk" && scheme !== "zks")
     throw new ShellUsageError(`Unsupported scheme in ${arg}: expected zk://, zks:// (TLS), json:// or file://.`);
-  const [, authScheme, auth = "", hosts = ""] = /^(?:(\w+):(.*)@)?(.*)$/s.exec(rest.slice(0, slash)) ?? [];
+  const [, authScheme, auth = "", hosts = ""] = /^(?:(\w+):(.*)@)?(.*)/s.exec(rest.slice(0, slash)) ?? [];
   // Never send the shell's passwords or tokens to another ensemble. Presenting the client certificate reveals no
   // secret.
   const { auth: _, sasl: __, tls = {}, ...publicOptions } = shell.connection.client;

@@ -48,7 +48,8 @@ export class EnsembleAccess {
     // A cached DNS record can name an address that now belongs to another pod.
     const serverId = Number(/^serverId=(\d+)$/m.exec(conf)?.[1]);
     if (serverId !== id) throw new Error(`server ${serverId} responds at its address`);
-    const metric = (name: string) => new RegExp(`^zk_${name}\t(.+)$`, "m").exec(mntr)?.[1];
+    const metrics = [...mntr.matchAll(/^zk_(\w+)\t(.+)$/gm)];
+    const metric = (name: string) => metrics.find((row) => row[1] === name)?.[2];
     if (metric("uptime") === undefined) return notServing(mntr);
     const nowMs = this.#options.clock.monotonicMs();
     // The server's uptime starts again with every leader change, but the pod keeps its address.
