@@ -76,6 +76,7 @@ const requests: [title: string, method: string, address: string, body?: string][
   ["a recursive listing", "GET", "/v1/children/deep?recursive=true"],
   ["a parsed body", "POST", "/v1/ensemble/members", `{"leaving":[${"1,".repeat(5000)}1]}`],
   ["a short page of a long list", "GET", "/v1/children/wide?limit=1"],
+  ["a page after all names of a long list", "GET", "/v1/children/long?after=z"],
   ["a lock report", "GET", "/v1/locks/lock"],
   ["a view of a lock", "GET", "/v1/recipes/lock"],
   ["a search for locks", "GET", "/v1/locks/deep?recursive=true"],
@@ -89,6 +90,7 @@ for (const [title, method, address, body] of requests) {
       [DEEP]: "",
       "/lock/lock-0000000001": "x".repeat(200_000),
       "/wide/a": "",
+      ...Object.fromEntries(["a", "b", "c"].map((letter) => [`/long/${letter.repeat(600_000)}`, ""])),
       [`/wide/${"x".repeat(200_000)}`]: "",
     });
     await assert.rejects(send(method, address, body === undefined ? {} : { body }));

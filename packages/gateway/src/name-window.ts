@@ -26,11 +26,15 @@ export interface WindowRequest {
 /** The estimated memory of one name besides its characters: the string's header and its slot in an array. */
 export const NAME_OVERHEAD_BYTES = 24;
 
+export function bytesOfNames(names: readonly string[]): number {
+  return names.reduce((sum, name) => sum + NAME_OVERHEAD_BYTES + name.length, 0);
+}
+
 /** The window of a znode with at least this many children is cached for the next request. */
 export const LARGE_LIST_SIZE = 5000;
 /** A scan keeps at least this many names, so that it can serve many later requests. */
 const MIN_WINDOW_NAMES = 100_000;
-const MAX_WINDOW_CHARACTERS = 64 << 20;
+const MAX_WINDOW_CHARACTERS = 16 << 20;
 const CACHE_MS = 10_000;
 
 interface CacheEntry {
@@ -60,12 +64,14 @@ export async function readWindow(zk: ZooKeeper, path: string, request: WindowReq
   let numChildren = 0;
   let reservedBytes = 0;
   try {
-    for await (const { children, stat } of zk.listChildren(path).pages()) {
+    for await (const { children, stat, next } of zk.listChildren(path).pages()) {
       pzxid ??= stat.pzxid;
       numChildren = stat.numChildren;
       smallest.add(children);
-      reserveMemory(smallest.sizeBytes - reservedBytes);
-      reservedBytes = smallest.sizeBytes;
+      // The listing holds a page until the next one arrives, even if the window has none of its names.
+      const heldBytes = smallest.sizeBytes + (next === undefined ? 0 : bytesOfNames(children));
+      reserveMemory(heldBytes - reservedBytes);
+      reservedBytes = heldBytes;
     }
   } finally {
     reserveMemory(-reservedBytes);

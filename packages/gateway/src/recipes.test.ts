@@ -20,7 +20,7 @@ import { errorOf, type GatewayFixture, startGateway } from "./testing/gateway-fi
 interface Listed {
   readonly path: string;
   readonly session: string | null;
-  readonly data: { readonly text: string | null; readonly isTruncated: boolean } | null;
+  readonly data: { readonly text: string | null; readonly isTruncated: boolean; readonly isOmitted: boolean } | null;
   readonly [field: string]: unknown;
 }
 type Items = { readonly total: number | null; readonly items: Listed[] };
@@ -285,18 +285,73 @@ for (const [title, , open] of [...queues, ["a queue in ZooKeeper's format", "", 
   });
 }
 
-for (const [title, header] of [
-  ["does not say how its entry was named", { rank: 0, attempts: 1, error: "" }],
-  ["would create a node elsewhere", { rank: 0, id: "/x/", attempts: 1, error: "", prefix: "queue-|/x/|" }],
+const PLAIN_ENTRY = "/q/queue-0000000000";
+const DELAYED_ENTRY = "/q/queue-|18F2C5A0B00|0000000000";
+const LONG_ID = "x".repeat(5000);
+for (const [title, entry, fields] of [
+  ["does not say how its entry was named", PLAIN_ENTRY, {}],
+  ["would create a node elsewhere", PLAIN_ENTRY, { id: "/x/", prefix: "queue-|/x/|" }],
+  ["has a separator in its id", PLAIN_ENTRY, { id: "a|b", prefix: "queue-|a|b|" }],
+  ["has an id that is no text", PLAIN_ENTRY, { id: [1], prefix: "queue-|1|" }],
+  ["has a very long id", PLAIN_ENTRY, { id: LONG_ID, prefix: `queue-|${LONG_ID}|` }],
+  ["has a very long error", PLAIN_ENTRY, { error: "x".repeat(100_000), prefix: "queue-" }],
+  ["has negative attempts", PLAIN_ENTRY, { attempts: -1, prefix: "queue-" }],
+  ["names another format", PLAIN_ENTRY, { prefix: "qn-" }],
+  ["names kazoo's format in a flat queue", PLAIN_ENTRY, { rank: 100, prefix: "entry-100-" }],
+  ["has a priority in a FIFO queue", PLAIN_ENTRY, { prefix: "queue-100000000" }],
+  ["has no due time in a delay queue", DELAYED_ENTRY, { prefix: "queue-" }],
+  ["has a negative due time", DELAYED_ENTRY, { rank: -1, prefix: "queue-|000000-1|" }],
 ] as const) {
   test(`a dead letter that ${title} is not retried`, async (t) => {
     const { send, server } = await startGateway(t);
-    await server.seed({ "/q/queue-0000000000": "", "/q-dead/dead-0000000000": `${JSON.stringify(header)}\nx` });
+    const header = { rank: 0, attempts: 1, error: "", ...fields };
+    await server.seed({ [entry]: "", "/q-dead/dead-0000000000": `${JSON.stringify(header)}\nx` });
     const before = server.dump();
     assert.equal((await send("POST", "/v1/redrive/q?name=dead-0000000000")).status, 409);
     assert.deepEqual(server.dump(), before);
   });
 }
+
+test("a view reads a few megabytes of large dead letters, and lists the others, which can be retried too", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  const queue = new Queue(zk, "/q", { ...OPTIONS, maxAttempts: 1 });
+  const large = "x".repeat(600_000);
+  for (const value of [...Array<string>(10).fill(large), "small"]) {
+    await queue.put(value);
+    await (await queue.take()).fail(new Error("broken"));
+  }
+  const { dead } = await viewOf(fixture, "/q");
+  const shown = [false, "Error: broken"];
+  assert.deepEqual(
+    dead.items.map(({ data, error }) => [data?.isOmitted, error]),
+    [...Array(8).fill(shown), [true, null], [true, null], shown],
+  );
+  assert.equal((await fixture.send("POST", "/v1/redrive/q?name=dead-0000000009")).status, 204);
+  assert.equal((await queue.take()).value, large);
+});
+
+test("a view parses neither a long header nor a large instance", async (t) => {
+  const fixture = await startGateway(t);
+  const instance = (id: string, payload: unknown) => JSON.stringify({ name: "api", id, port: 1, payload });
+  await fixture.server.seed({
+    [PLAIN_ENTRY]: "",
+    "/q-dead/dead-0000000000": `{"rank":0,"attempts":1,"error":"e"${" ".repeat(100_000)}}\n`,
+    "/api/a": instance("a", 1),
+    "/api/b": instance("b", Array(2000).fill([])),
+    "/api/c": instance("c", "x".repeat(100_000)),
+  });
+  assert.equal((await viewOf(fixture, "/q")).dead.items[0]?.["error"], null);
+  const { instances } = await viewOf(fixture, "/api");
+  assert.deepEqual(
+    instances.map((node) => [node["instance"] !== null, node.data?.isOmitted]),
+    [
+      [true, false],
+      [true, true],
+      [false, true],
+    ],
+  );
+});
 
 test("a retry creates no shard, because the size and the ACL of shards are unknown", async (t) => {
   const { send, server } = await startGateway(t);

@@ -1,5 +1,6 @@
 import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { parentOf } from "@vivarium/core/protocol";
+import { mapKeyOf } from "@vivarium/recipes/internal";
 import { BATCH_SIZE } from "./walk.ts";
 
 /**
@@ -9,8 +10,9 @@ import { BATCH_SIZE } from "./walk.ts";
 export async function visiblePaths(zk: ZooKeeper, paths: readonly string[]): Promise<string[]> {
   const listable = new Map<string, Promise<boolean>>();
   const mayList = (path: string): Promise<boolean> => {
-    const result = listable.get(path) ?? mayListNearest(zk, path);
-    listable.set(path, result);
+    const key = mapKeyOf(path);
+    const result = listable.get(key) ?? mayListNearest(zk, path);
+    listable.set(key, result);
     return result;
   };
   const visible: string[] = [];
@@ -27,17 +29,18 @@ export async function visiblePaths(zk: ZooKeeper, paths: readonly string[]): Pro
  * a client can watch a missing path that is thousands of levels deep.
  */
 async function mayListNearest(zk: ZooKeeper, path: string): Promise<boolean> {
-  const names = path === "/" ? [] : path.slice(1).split("/");
   let isAllowed = false;
-  // The nodes above the depth `low` exist, and those below the depth `high` do not.
-  for (let low = 0, high = names.length, depth = high; low <= high; depth = (low + high) >>> 1) {
+  // The ancestors that end before the offset `low` exist, and those that end after `high` do not.
+  for (let low = 0, high = path.length, at = high; low <= high; at = (low + high) >> 1) {
+    const end = at === path.length ? at : path.lastIndexOf("/", at);
+    const nextEnd = at === path.length ? at + 1 : `${path}/`.indexOf("/", at + 1);
     try {
       // `getData` needs the same permission as listing on every version of Apache ZooKeeper, unlike `exists`.
-      await zk.getData(`/${names.slice(0, depth).join("/")}`);
-      [isAllowed, low] = [true, depth + 1];
+      await zk.getData(path.slice(0, end) || "/");
+      [isAllowed, low] = [true, nextEnd];
     } catch (error) {
-      if (error instanceof NoNodeError) high = depth - 1;
-      else if (error instanceof NoAuthError) [isAllowed, low] = [false, depth + 1];
+      if (error instanceof NoNodeError) high = end - 1;
+      else if (error instanceof NoAuthError) [isAllowed, low] = [false, nextEnd];
       else throw error;
     }
   }

@@ -1,6 +1,7 @@
 /** Lists one page of a subtree in order of name. It reads the child lists on that page, not the whole subtree. */
 import { NoAuthError, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
 import {
+  bytesOfNames,
   indexFrom,
   LARGE_LIST_SIZE,
   NAME_OVERHEAD_BYTES,
@@ -26,10 +27,6 @@ export const BATCH_SIZE = 64;
 const NO_CHILDREN: NameWindow = { names: [], isLast: true, numChildren: 0 };
 /** The result of {@link visibleChildren} for a znode that the caller may not list. Compare it by identity. */
 export const UNREADABLE: NameWindow = { ...NO_CHILDREN };
-
-export function bytesOfNames(names: readonly string[]): number {
-  return names.reduce((sum, name) => sum + NAME_OVERHEAD_BYTES + name.length, 0);
-}
 
 /**
  * Lists names depth-first in sorted order, so that a page can resume after the previous one despite concurrent changes.

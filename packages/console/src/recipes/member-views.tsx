@@ -50,7 +50,7 @@ const INSTANCE_COLUMN: Column<ServiceView["instances"][number]> = {
   cell: ({ instance, ...node }) => (
     <>
       <NodeLink node={node}>{instance === null ? nameOf(node.path) : endpointOf(instance)}</NodeLink>
-      {instance === null && node.data !== null && <span class="tag danger">invalid</span>}
+      {instance === null && node.data?.isOmitted === false && <span class="tag danger">invalid</span>}
       {instance?.enabled === false && <span class="tag danger">disabled</span>}
       {instance !== null && instance.serviceType !== "DYNAMIC" && (
         <span class="tag">{instance.serviceType.toLowerCase()}</span>

@@ -74,6 +74,7 @@ export function DataPreview({ node: { path, data } }: { readonly node: NodeSumma
   if (data === null) return <span class="muted">permission denied</span>;
   if (data.sizeBytes === 0) return <span class="muted">–</span>;
   if (isSecret(path)) return <span class="muted">hidden</span>;
+  if (data.isOmitted) return <span class="muted">{formatSize(data.sizeBytes)}, open the node to see it</span>;
   if (data.text === null) return <span class="muted">binary, {formatSize(data.sizeBytes)}</span>;
   const text = data.isTruncated ? `${data.text}…` : data.text;
   return <code title={text}>{text}</code>;

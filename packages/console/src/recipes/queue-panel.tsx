@@ -12,6 +12,8 @@ import { ITEM_STATES, type Item, type ItemState, type QueueView } from "./views.
 
 const itemName = ({ id, path }: Item): string => id ?? `#${Number(/\d{1,10}$/.exec(path)?.[0])}`;
 
+const isInvalid = ({ error, data }: Item): boolean => error === null && data?.isOmitted === false;
+
 const ITEM_COLUMN: Column<Item> = { title: "Item", cell: (item) => <NodeLink node={item}>{itemName(item)}</NodeLink> };
 const PAYLOAD_COLUMN = dataColumn("Payload");
 const FAILURES_COLUMN: Column<Item> = { title: "Failures", cell: ({ failures }) => failures };
@@ -31,7 +33,7 @@ const STATE_COLUMNS: Readonly<Record<ItemState, readonly Column<Item>[]>> = {
       cell: (item) => (
         <>
           <DataPreview node={item} />
-          <span class="failure">{item.error}</span>
+          <span class="failure">{isInvalid(item) ? "Not a valid dead letter" : item.error}</span>
         </>
       ),
       stretches: true,
@@ -127,7 +129,12 @@ function DeadLetterActions({ queue, item, onChanged }: ActionsProps) {
   );
   return (
     <span class="row-actions">
-      <button type="button" aria-label={`Retry ${name}`} disabled={isBusy} onClick={() => void retry()}>
+      <button
+        type="button"
+        aria-label={`Retry ${name}`}
+        disabled={isBusy || isInvalid(item)}
+        onClick={() => void retry()}
+      >
         Retry
       </button>
       <button type="button" class="danger" aria-label={`Delete ${name}`} onClick={() => openDialog(confirmation)}>

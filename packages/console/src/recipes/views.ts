@@ -6,8 +6,13 @@ export interface NodeSummary {
   readonly session: string | null;
   /** Null, like `data`, if the user may not read the node. */
   readonly createdMs: number | null;
-  /** The start of the data. `text` is null if it is binary. */
-  readonly data: { readonly text: string | null; readonly isTruncated: boolean; readonly sizeBytes: number } | null;
+  /** The start of the data. `text` is null if it is binary, or is omitted because of its size. */
+  readonly data: {
+    readonly text: string | null;
+    readonly isTruncated: boolean;
+    readonly isOmitted: boolean;
+    readonly sizeBytes: number;
+  } | null;
 }
 
 export interface Instance {

@@ -1,12 +1,14 @@
 import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { Feature } from "@vivarium/core/protocol";
+import { mapKeyOf } from "@vivarium/recipes/internal";
 import { z } from "zod";
+import { bytesOfNames } from "../name-window.ts";
 import { dataJson, dataShape, StatSchema, statJson } from "../node-json.ts";
 import { checkPath, childOf } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply, type Reply } from "../reply.ts";
 import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
-import { bytesOfNames, namesBelow } from "../walk.ts";
+import { namesBelow } from "../walk.ts";
 import { aclJson, Entry } from "./acls.ts";
 
 /** A page ends once it holds this much znode data. */
@@ -82,8 +84,10 @@ const list = route({
     }
     checkPath(`/${after}`, "The cursor in `after`");
     const unreadable = new Set<string>();
+    const unreadableOf = (names: string[]) =>
+      names.filter((name) => unreadable.size > 0 && unreadable.has(mapKeyOf(name)));
     const walk = {
-      onUnreadable: (name: string) => unreadable.add(name),
+      onUnreadable: (name: string) => unreadable.add(mapKeyOf(name)),
       reserveMemory,
       after: after === "" ? [] : after.split("/"),
       recursive,
@@ -95,7 +99,7 @@ const list = route({
       return pageOf(path, zxid, {
         children: names.map((name) => ({ name })),
         next: isLastPage ? undefined : names.at(-1),
-        unreadable: [...unreadable],
+        unreadable: unreadableOf(names),
       });
     }
     reserveMemory(bytesOfNames(names));
@@ -109,7 +113,7 @@ const list = route({
     return pageOf(path, zxid, {
       children,
       next: isLastPage && read === names.length ? undefined : names[read - 1],
-      unreadable: names.slice(0, read).filter((name) => unreadable.has(name)),
+      unreadable: unreadableOf(names.slice(0, read)),
     });
   },
 });
@@ -125,8 +129,9 @@ async function pageByCreation(
       members: { code: "UNIMPLEMENTED" },
     });
   if (!(await zk.features()).includes(Feature.pagedChildren)) throw unsupported();
-  // One more name shows whether this is the last page.
-  const listing = zk.listChildren(path, { cursor: after === "" ? undefined : after, pageSize: limit + 1 });
+  // One more name shows whether this is the last page. Names are charged as they are taken, so no more are requested at a time.
+  const pageSize = (include === "names" ? limit : Math.min(limit, MAX_CONCURRENT_READS)) + 1;
+  const listing = zk.listChildren(path, { cursor: after === "" ? undefined : after, pageSize });
   const names = listing[Symbol.asyncIterator]();
   let remaining = limit;
   const take = async (count: number) => {

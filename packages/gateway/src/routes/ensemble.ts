@@ -1,3 +1,4 @@
+import { mapKeyOf } from "@vivarium/recipes/internal";
 import { z } from "zod";
 import { originOf } from "../http/callers.ts";
 import { Problem } from "../problem.ts";
@@ -93,6 +94,9 @@ const Client = z.object({
   ephemerals: z.int().nullable().describe("The number of ephemeral nodes that the session owns. Null if unknown."),
 });
 
+/** V8 can take the product of both lengths to search a text for a longer one. */
+const MAX_SEARCH_LENGTH = 250;
+
 const clients = route({
   method: "GET",
   address: `${address}/clients`,
@@ -100,6 +104,7 @@ const clients = route({
   query: z.strictObject({
     search: z
       .string()
+      .max(MAX_SEARCH_LENGTH)
       .default("")
       .describe("Return only sessions whose ID, address or ephemeral node paths contain this text."),
     limit: integerParameter(1, 100_000).prefault(1000),
@@ -120,10 +125,12 @@ const clients = route({
       // Searching in paths that the caller may not list would reveal them letter by letter.
       const matching =
         search === "" ? [] : all.flatMap(({ ephemerals }) => ephemerals?.filter((path) => path.includes(search)) ?? []);
-      const visible = new Set(await visiblePaths(zk, matching));
+      const visible = new Set((await visiblePaths(zk, matching)).map(mapKeyOf));
       const matched = all.filter(
         ({ session, address: from, ephemerals }) =>
-          session.includes(search) || from?.includes(search) === true || ephemerals?.some((path) => visible.has(path)),
+          session.includes(search) ||
+          from?.includes(search) === true ||
+          ephemerals?.some((path) => visible.has(mapKeyOf(path))),
       );
       // The servers list sessions by expiry time, so rows with equal counts would change places at each refresh.
       matched.sort(
@@ -195,7 +202,15 @@ const client = route({
         ...matched,
         ephemerals: matched.ephemerals && (await visiblePaths(zk, matched.ephemerals.slice(0, MAX_PATHS))),
         watches:
-          watched.results.size === 0 ? null : await visiblePaths(zk, [...new Set(watches)].sort().slice(0, MAX_PATHS)),
+          watched.results.size === 0
+            ? null
+            : await visiblePaths(
+                zk,
+                watches
+                  .sort()
+                  .filter((path, at) => path !== watches[at - 1])
+                  .slice(0, MAX_PATHS),
+              ),
         problems: [...problems, ...watched.problems],
       });
     }),

@@ -10,12 +10,13 @@ import {
 import { z } from "zod";
 import type { GatewaySession } from "../gateway-sessions.ts";
 import type { HttpExchange } from "../http/http-exchange.ts";
+import { bytesOfNames } from "../name-window.ts";
 import { sessionText } from "../node-json.ts";
 import { childOf, reserveForParents } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
-import { areLeaves, BATCH_SIZE, bytesOfNames, UNREADABLE, visibleChildren } from "../walk.ts";
+import { areLeaves, BATCH_SIZE, UNREADABLE, visibleChildren } from "../walk.ts";
 
 const address = "/v1/locks";
 const MAX_WAIT_S = 300;

@@ -16,13 +16,23 @@ const MAX_LISTED = 1000;
 /** The estimated memory of one listed node, with its previews and its JSON. A queue has four lists. */
 const LISTED_NODE_BYTES = 8192;
 
+/** Each list repeats the path, and a running item has a second one for its lock. */
+const PATHS_PER_ROW = 5;
+
 const unixTime = z.int().nullable().describe("Unix time in milliseconds.");
 const summaryShape = {
   path: z.string(),
   session: z.string().nullable().describe("The owner of an ephemeral node. Null for other nodes."),
   createdMs: unixTime,
   data: z
-    .object({ text: z.string().nullable().describe("Null if binary."), isTruncated: z.boolean(), sizeBytes: z.int() })
+    .object({
+      text: z.string().nullable().describe("Null if binary or omitted."),
+      isTruncated: z.boolean(),
+      isOmitted: z
+        .boolean()
+        .describe("Whether the data is too large for this view. sizeBytes is then the node's. Read it at /v1/nodes."),
+      sizeBytes: z.int(),
+    })
     .nullable()
     .describe("The start of the data or payload. Null if the caller may not read the node."),
 };
@@ -48,7 +58,7 @@ const Recipe = z.discriminatedUnion("type", [
             serviceType: z.string(),
           })
           .nullable()
-          .describe("Null if the node is unreadable, or is not an instance."),
+          .describe("Null if the node is unreadable or too large, or is not an instance."),
       }),
     ),
   }),
@@ -66,7 +76,12 @@ const Recipe = z.discriminatedUnion("type", [
     waiting: itemsOf({}),
     delayed: itemsOf({ dueMs: z.number().describe("Unix time in milliseconds.") }),
     running: itemsOf({ consumer: z.object(summaryShape).nullable() }),
-    dead: itemsOf({ error: z.string().nullable() }),
+    dead: itemsOf({
+      error: z
+        .string()
+        .nullable()
+        .describe("Null if the node is unreadable or omitted, or is not a valid dead letter."),
+    }),
   }),
 ]);
 
@@ -120,7 +135,7 @@ const inspect = route({
     walks.run(exchange, async () => {
       await syncIfRequested(zk, path, query);
       const reserveMemory = (bytes: number) => exchange.reserveMemory(bytes);
-      reserveMemory(query.limit * (LISTED_NODE_BYTES + path.length));
+      reserveMemory(query.limit * (LISTED_NODE_BYTES + PATHS_PER_ROW * path.length));
       const view = await inspectNode({ zk, limit: query.limit, reserveMemory }, path);
       return jsonReply({ recipe: view && recipeJson(view) });
     }),
@@ -158,7 +173,11 @@ const redrive = route({
   query: z.strictObject({
     name: z.string().regex(DEAD_LETTER_NAME, "expected a name such as dead-0000000003").describe("The dead letter."),
   }),
-  responses: { 204: { doc: "Moved, atomically. The item has no failed attempts." } },
+  responses: {
+    204: {
+      doc: "Moved, atomically. The item has no failed attempts. If the dead letter is invalid or does not fit the queue, the status is 409.",
+    },
+  },
   async run({ zk, path, query: { name }, accounts }) {
     if (await redriveDeadLetter(zk, { path, name }, { timeoutMs: accounts.requestTimeoutMs })) return { status: 204 };
     throw new Problem(404, `The queue ${path} has no dead letter ${name}. It may have been retried or deleted.`, {

@@ -1,3 +1,5 @@
+import { createHash } from "node:crypto";
+
 /**
  * A deterministic 32-bit hash: FNV-1a followed by the MurmurHash3 finalizer. The finalizer is needed because names
  * mostly differ in their last characters.
@@ -16,4 +18,14 @@ export function hash(text: string): number {
  */
 export function isInPercentage(percent: number, topic: string, unit: string): boolean {
   return hash(`${topic}\0${unit}`) < (percent / 100) * 2 ** 32;
+}
+
+const MAX_KEY_LENGTH = 4096;
+
+/**
+ * Returns a key for a Map or Set that stands for a text that other clients choose. V8 hashes a string of more than 16,383
+ * characters by its length alone, so a Map of many such keys takes quadratic time.
+ */
+export function mapKeyOf(text: string): string {
+  return text.length <= MAX_KEY_LENGTH ? text : `\0${createHash("sha256").update(text).digest("base64")}`;
 }

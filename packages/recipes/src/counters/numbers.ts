@@ -32,7 +32,8 @@ export const decimal: DataCodec<number> = {
   decode: (data, path) => {
     const text = data?.toString("latin1") ?? "";
     if (!/^-?\d+$/.test(text)) throw notANumber(path, data, "decimal digits");
-    return toSafeInteger(BigInt(text), path);
+    // Not BigInt, which is super-linear in the number of digits. "-0" is 0.
+    return toSafeInteger(Number(text) || 0, path);
   },
 };
 

@@ -1,5 +1,5 @@
 import { childPath } from "@vivarium/client";
-import { compareSequence } from "../locking/index.ts";
+import { compareSequence, type Member } from "../locking/index.ts";
 import { type ContenderKind, parseContender } from "../locks/contender-kinds.ts";
 import { countHolders } from "../locks/holder-count.ts";
 import {
@@ -7,8 +7,8 @@ import {
   describeFirst,
   type Inspection,
   type NodeSummary,
-  parseChildren,
   summaryOf,
+  visitChildren,
 } from "./inspection.ts";
 
 export interface ContendersView {
@@ -35,6 +35,9 @@ const TYPES: Readonly<Partial<Record<ContenderKind, ContendersView["type"]>>> = 
   lease: "semaphore",
 };
 
+/** The estimated memory of a contender besides its path. It also bounds the number that are sorted. */
+const CONTENDER_BYTES = 256;
+
 function parseWaiter(name: string) {
   const contender = parseContender(name);
   return contender !== undefined && contender.kind in TYPES ? contender : undefined;
@@ -44,7 +47,14 @@ function parseWaiter(name: string) {
 export const isWaiter = (name: string): boolean => parseWaiter(name) !== undefined;
 
 export async function contendersView(inspection: Inspection, path: string): Promise<ContendersView> {
-  const all = (await parseChildren(inspection, path, parseWaiter)).sort(compareSequence);
+  const all: Member<ContenderKind>[] = [];
+  await visitChildren(inspection, path, (name) => {
+    const contender = parseWaiter(name);
+    if (contender === undefined) return;
+    inspection.reserveMemory(CONTENDER_BYTES + 2 * (path.length + name.length));
+    all.push(contender);
+  });
+  all.sort(compareSequence);
   const { kind = "exclusive" } = all.find((contender) => contender.kind === "candidate") ?? all[0] ?? {};
   const nodes = all.map((contender) => ({ kind: contender.kind, path: childPath(path, contender.name) }));
   const holders = await countHolders(inspection.zk, { path, contenders: nodes });

@@ -1,8 +1,8 @@
 import { childPath } from "@vivarium/client";
 import { type ContendersView, contendersView, type GroupView, groupView, isWaiter } from "./contender-views.ts";
-import { type Inspection, readEach, readIfExists, sampleChildren } from "./inspection.ts";
+import { type InspectionOptions, readEach, readIfExists, sampleChildren, startInspection } from "./inspection.ts";
 import { type QueueView, queueAround, queueView, queueWith, SAMPLE_SIZE } from "./queue-view.ts";
-import { isInstance, type ServiceView, serviceView } from "./service-views.ts";
+import { isInstance, MAX_INSTANCE_BYTES, type ServiceView, serviceView } from "./service-views.ts";
 
 export type RecipeView = ServiceView | ContendersView | GroupView | QueueView;
 
@@ -13,12 +13,15 @@ const SAMPLES = 4;
  * Describes a node as the recipe whose layout it has, in any format. Returns null if it has none, or if the caller may
  * not list its children. The nodes are not read atomically.
  */
-export async function inspectNode(inspection: Inspection, path: string): Promise<RecipeView | null> {
+export async function inspectNode(options: InspectionOptions, path: string): Promise<RecipeView | null> {
+  const inspection = startInspection(options);
   const { zk, limit } = inspection;
   const children = await sampleChildren(zk, path, Math.max(limit, SAMPLE_SIZE));
   if (children === null) return null;
   const queue = (await queueAround(zk, path)) ?? (await queueWith(zk, path, children));
-  const samples = await readEach(children.names.slice(0, SAMPLES), (name) => readIfExists(zk, childPath(path, name)));
+  const samples = await readEach(children.names.slice(0, SAMPLES), (name) =>
+    readIfExists(zk, childPath(path, name), MAX_INSTANCE_BYTES),
+  );
   const readable = samples.flatMap(({ stat }) => stat ?? []);
   const areEphemeral = readable.length > 0 && readable.every(({ ephemeralOwner }) => ephemeralOwner !== 0n);
   // Ephemeral nodes with the names of entries are the locks of a queue that is elsewhere.

@@ -1,4 +1,5 @@
 import { CodecError, childPath, NoAuthError, type ZooKeeper } from "@vivarium/client";
+import { mapKeyOf } from "../core/hash.ts";
 import { compareSequence } from "../locking/index.ts";
 import { isDeadLetterName, parseDeadLetter } from "../queues/dead-letters.ts";
 import { unwrap } from "../queues/entry-body.ts";
@@ -8,13 +9,14 @@ import { queueNodesOf } from "../queues/queue-options.ts";
 import {
   type ChildrenSample,
   describeFirst,
+  FirstItems,
   type Inspection,
   type NodeSummary,
-  parseChildren,
   readEach,
   readIfExists,
   sampleChildren,
   summaryOf,
+  visitChildren,
 } from "./inspection.ts";
 
 interface ItemSummary extends NodeSummary {
@@ -40,6 +42,7 @@ export interface QueueView {
   readonly delayed: Items<ItemSummary & { readonly dueMs: number }>;
   /** `total` is also null if the queue has no locks at the default path. Any running items then count as waiting. */
   readonly running: Items<ItemSummary & { readonly consumer: NodeSummary | null }>;
+  /** `error` is null if the node is unreadable, omitted or not a valid dead letter. */
   readonly dead: Items<ItemSummary & { readonly error: string | null }>;
 }
 
@@ -55,7 +58,6 @@ export interface QueueLayout {
 export const SAMPLE_SIZE = 16;
 /** Each shard costs requests. Of a queue with more, only the oldest are listed, and the counts are unknown. */
 const MAX_SHARDS = 1000;
-const MAX_ERROR_LENGTH = 1000;
 const MAX_ID_LENGTH = 64;
 
 /** Returns the layout of the queue at this path, or null if there is no evidence of one. */
@@ -106,18 +108,19 @@ export async function queueAround(zk: ZooKeeper, parent: string): Promise<QueueL
   return null;
 }
 
-/** Returns null if the caller may not list the node. */
-async function ifListable<Result>(listing: Promise<Result>): Promise<Result | null> {
+/** Returns false if the caller may not list the node. */
+async function visitIfListable(inspection: Inspection, path: string, visit: (name: string) => void): Promise<boolean> {
   try {
-    return await listing;
+    await visitChildren(inspection, path, visit);
+    return true;
   } catch (error) {
-    if (error instanceof NoAuthError) return null;
+    if (error instanceof NoAuthError) return false;
     throw error;
   }
 }
 
 /** The value of an entry. Only Curator's format has a frame around it. */
-function valueIn(body: Buffer | null, path: string): Buffer | null {
+function valueIn(body: Buffer, path: string): Buffer {
   try {
     return unwrap(body, path);
   } catch (error) {
@@ -126,84 +129,91 @@ function valueIn(body: Buffer | null, path: string): Buffer | null {
   }
 }
 
+/** A name can have more digits than JSON's integers. */
+const toSafeInteger = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEGER);
+const shortId = (id: string | undefined): string | null => id?.slice(0, MAX_ID_LENGTH) ?? null;
+const byName = (a: string, b: string): number => (a < b ? -1 : 1);
+
 /** An entry with its parent and the parent of its lock, which differ between shards. */
-type PlacedEntry = Entry & { readonly parent: string; readonly locks: string };
+interface PlacedEntry {
+  readonly entry: Entry;
+  readonly shard: number;
+  readonly parent: string;
+  readonly locks: string;
+}
+
+const inQueueOrder = (a: PlacedEntry, b: PlacedEntry): number => a.shard - b.shard || inOrder(a.entry, b.entry);
 
 export async function queueView(
   inspection: Inspection,
   { path, isNested, isSharded }: QueueLayout,
 ): Promise<QueueView> {
-  const { zk } = inspection;
-  const shardOf = (name: string) => (isShardName(name) ? childPath(path, name) : undefined);
-  const roots = isSharded ? (await parseChildren(inspection, path, shardOf)).sort() : [path];
+  const { zk, limit, read } = inspection;
+  // The dead letters get the first share of the data that a view may read, because they need an operator.
+  const dead = await deadLettersAt(inspection, queueNodesOf(path, isNested).deadLetters);
+  const shards = new FirstItems(MAX_SHARDS, byName);
+  if (isSharded) await visitChildren(inspection, path, (name) => isShardName(name) && shards.add(name));
+  const roots = isSharded ? shards.sorted().map((name) => childPath(path, name)) : [path];
   // Measuring the leader's time would take a write.
   const nowMs = zk.environment.clock.wallMs();
-  const states: Record<"waiting" | "delayed" | "running", PlacedEntry[]> = { waiting: [], delayed: [], running: [] };
-  let oldest: string | undefined;
-  let knowsEntries = roots.length <= MAX_SHARDS;
+  const waiting = new FirstItems(limit, inQueueOrder);
+  const running = new FirstItems(limit, inQueueOrder);
+  const delayed = new FirstItems<PlacedEntry>(limit, (a, b) => a.entry.dueMs - b.entry.dueMs || inQueueOrder(a, b));
+  const byAge = new FirstItems<PlacedEntry>(1, (a, b) => a.shard - b.shard || compareSequence(a.entry, b.entry));
+  let knowsEntries = shards.total <= MAX_SHARDS;
   let knowsLocks = true;
-  for (const root of roots.slice(0, MAX_SHARDS)) {
-    const { entries: entriesPath, locks } = queueNodesOf(root, isNested);
-    const entries = await ifListable(parseChildren(inspection, entriesPath, parseAnyEntry));
-    knowsEntries &&= entries !== null;
-    if (entries === null) continue;
-    const lockNames = await ifListable(parseChildren(inspection, locks, (name) => name));
-    knowsLocks &&= lockNames !== null && (isNested || lockNames.length > 0 || (await zk.exists(locks)) !== null);
-    const locked = new Set(lockNames);
-    const [first] = entries.sort(compareSequence);
-    oldest ??= first && childPath(entriesPath, first.name);
-    for (const entry of entries.sort(inOrder)) {
-      const state = locked.has(entry.name) ? "running" : entry.dueMs > nowMs ? "delayed" : "waiting";
-      states[state].push({ ...entry, parent: entriesPath, locks });
-    }
-  }
-  const describe = <Extra>(entries: readonly PlacedEntry[], extra: (entry: PlacedEntry) => Extra | Promise<Extra>) =>
-    readEach(entries.slice(0, inspection.limit), async (entry) => {
-      const node = await readIfExists(zk, childPath(entry.parent, entry.name));
-      if (node === undefined) return undefined;
-      const { id = null, failures } = entry;
-      return { ...summaryOf(node, valueIn(node.data, node.path)), id, failures, ...(await extra(entry)) };
+  for (const [shard, root] of roots.entries()) {
+    const { entries: parent, locks } = queueNodesOf(root, isNested);
+    const locked = new Set<string>();
+    const listsLocks = await visitIfListable(inspection, locks, (name) => locked.add(mapKeyOf(name)));
+    knowsLocks &&= listsLocks && (isNested || locked.size > 0 || (await readIfExists(zk, locks, 0)) !== undefined);
+    const listsEntries = await visitIfListable(inspection, parent, (name) => {
+      const entry = parseAnyEntry(name);
+      if (entry === undefined) return;
+      const placed = { entry, shard, parent, locks };
+      byAge.add(placed);
+      (locked.has(mapKeyOf(name)) ? running : entry.dueMs > nowMs ? delayed : waiting).add(placed);
     });
-  const consumerOf = async ({ locks, name }: PlacedEntry) => {
-    const lock = await readIfExists(zk, childPath(locks, name));
+    knowsEntries &&= listsEntries;
+  }
+  const describe = <Extra>(entries: FirstItems<PlacedEntry>, extra: (placed: PlacedEntry) => Extra | Promise<Extra>) =>
+    readEach(entries.sorted(), async (placed) => {
+      const { name, id, failures } = placed.entry;
+      const node = await read(childPath(placed.parent, name));
+      if (node === undefined) return undefined;
+      const summary = summaryOf(node, node.data && valueIn(node.data, node.path));
+      return { ...summary, id: shortId(id), failures: toSafeInteger(failures), ...(await extra(placed)) };
+    });
+  const consumerOf = async ({ locks, entry }: PlacedEntry) => {
+    const lock = await read(childPath(locks, entry.name));
     return { consumer: lock === undefined ? null : summaryOf(lock) };
   };
-  const { waiting, delayed, running } = states;
-  delayed.sort((a, b) => a.dueMs - b.dueMs);
+  const [oldest] = byAge.sorted();
+  const oldestNode = oldest && (await readIfExists(zk, childPath(oldest.parent, oldest.entry.name), 0));
   return {
     type: "queue",
     path,
-    oldestMs: (oldest === undefined ? undefined : await readIfExists(zk, oldest))?.stat?.ctime ?? null,
-    waiting: { total: knowsEntries ? waiting.length : null, items: await describe(waiting, () => ({})) },
+    oldestMs: oldestNode?.stat?.ctime ?? null,
+    waiting: { total: knowsEntries ? waiting.total : null, items: await describe(waiting, () => ({})) },
     delayed: {
-      total: knowsEntries ? delayed.length : null,
-      items: await describe(delayed, ({ dueMs }) => ({ dueMs })),
+      total: knowsEntries ? delayed.total : null,
+      items: await describe(delayed, ({ entry }) => ({ dueMs: toSafeInteger(entry.dueMs) })),
     },
-    running: { total: knowsEntries && knowsLocks ? running.length : null, items: await describe(running, consumerOf) },
-    dead: await deadLettersAt(inspection, queueNodesOf(path, isNested).deadLetters),
+    running: { total: knowsEntries && knowsLocks ? running.total : null, items: await describe(running, consumerOf) },
+    dead,
   };
 }
 
 /** Oldest first. */
 async function deadLettersAt(inspection: Inspection, parent: string): Promise<QueueView["dead"]> {
-  const names = await ifListable(
-    parseChildren(inspection, parent, (name) => (isDeadLetterName(name) ? name : undefined)),
-  );
-  const first = (names ?? [])
-    .sort()
-    .slice(0, inspection.limit)
-    .map((name) => ({ name }));
+  const names = new FirstItems(inspection.limit, byName);
+  const isListable = await visitIfListable(inspection, parent, (name) => isDeadLetterName(name) && names.add(name));
+  const first = names.sorted().map((name) => ({ name }));
   const items = await describeFirst(inspection, parent, first, (node) => {
-    const letter = parseDeadLetter(node.data);
+    const letter = parseDeadLetter(node.data ?? null);
     if (letter === undefined) return { ...summaryOf(node), id: null, failures: 0, error: null };
-    // Any client can write any header.
     const { id, attempts, error } = letter.header;
-    return {
-      ...summaryOf(node, valueIn(letter.body, node.path)),
-      id: typeof id === "string" ? id.slice(0, MAX_ID_LENGTH) : null,
-      failures: Number.isInteger(attempts) ? attempts : 0,
-      error: typeof error === "string" ? error.slice(0, MAX_ERROR_LENGTH) : null,
-    };
+    return { ...summaryOf(node, valueIn(letter.body, node.path)), id: shortId(id), failures: attempts, error };
   });
-  return { total: names?.length ?? null, items };
+  return { total: isListable ? names.total : null, items };
 }

@@ -1,10 +1,12 @@
-import { CodecError, childPath, NoAuthError, type ZooKeeper } from "@vivarium/client";
+import { CodecError, childPath, type ZooKeeper } from "@vivarium/client";
 import { instanceCodec, type ServiceInstance } from "../discovery/service-instance.ts";
 import { NodeNames } from "../locking/index.ts";
 import {
+  bytesOfNames,
   type ChildrenSample,
   describeFirst,
   type Inspection,
+  type InspectionOptions,
   type NodeSummary,
   type ReadNode,
   readEach,
@@ -18,34 +20,41 @@ type InstanceFields = Pick<ServiceInstance, "address" | "port" | "sslPort" | "en
 export interface ServiceView {
   readonly type: "service";
   readonly total: number;
-  /** `data` is the payload as JSON. `instance` is null for a node that is unreadable or not an instance. */
+  /** `data` is the payload as JSON. `instance` is null for a node that is unreadable, omitted or not an instance. */
   readonly instances: readonly (NodeSummary & { readonly instance: InstanceFields | null })[];
 }
 
 /** The most nodes that a search for services visits. */
 const MAX_VISITED_NODES = 1000;
-/** A search reads no larger node to see whether it is an instance. */
-const MAX_SAMPLE_BYTES = 64 << 10;
+/** No larger node is parsed. Parsed JSON can take twenty times the memory of its text. */
+export const MAX_INSTANCE_BYTES = 64 << 10;
+/** A payload with more values is not encoded again, because `JSON.stringify` is quadratic in the depth of nesting. */
+const MAX_PAYLOAD_VALUES = 1000;
 /** The longest host name. */
 const MAX_ADDRESS_LENGTH = 253;
 
 const codec = instanceCodec({});
 
 /** Decodes an instance. Other JSON can have a name and an id too, so they must match the node's path. */
-async function instanceIn({
-  path,
-  data,
-}: ReadNode): Promise<{ fields: InstanceFields; payload: Buffer | null } | undefined> {
+async function instanceIn({ path, data }: ReadNode): Promise<ServiceInstance | undefined> {
+  if (data === undefined) return undefined;
   try {
     const instance = await codec.decode(data, path);
-    if (!path.includes(`/${instance.name}/${instance.id}`)) return undefined;
-    const payload = instance.payload === null ? null : Buffer.from(JSON.stringify(instance.payload));
-    return { fields: fieldsOf(instance), payload };
+    const slash = path.lastIndexOf("/");
+    return path.endsWith(`/${instance.name}`, slash) && path.startsWith(instance.id, slash + 1) ? instance : undefined;
   } catch (error) {
     // The codec trusts the shape of `uriSpec`, and deeply nested JSON overflows the stack.
     if (error instanceof CodecError || error instanceof TypeError || error instanceof RangeError) return undefined;
     throw error;
   }
+}
+
+/** Returns the payload as JSON, or undefined if it has too many values. */
+function payloadOf({ payload }: ServiceInstance): Buffer | null | undefined {
+  if (payload === null) return null;
+  let count = 0;
+  const text = JSON.stringify(payload, (_, value) => (++count > MAX_PAYLOAD_VALUES ? undefined : value));
+  return count > MAX_PAYLOAD_VALUES ? undefined : Buffer.from(text);
 }
 
 export async function isInstance(node: ReadNode): Promise<boolean> {
@@ -71,9 +80,11 @@ export async function serviceView(
 ): Promise<ServiceView> {
   const children = names.map((name) => ({ name }));
   const instances = await describeFirst(inspection, path, children, async (node) => {
-    const instance = await instanceIn(node);
-    if (instance === undefined) return { ...summaryOf(node), instance: null };
-    return { ...summaryOf(node, instance.payload), instance: instance.fields };
+    const withoutData = { ...node, data: undefined };
+    const parsable = (node.data?.length ?? 0) > MAX_INSTANCE_BYTES ? withoutData : node;
+    const instance = await instanceIn(parsable);
+    if (instance === undefined) return { ...summaryOf(parsable), instance: null };
+    return { ...summaryOf(withoutData, payloadOf(instance)), instance: fieldsOf(instance) };
   });
   return { type: "service", total, instances: instances.sort((a, b) => (a.createdMs ?? 0) - (b.createdMs ?? 0)) };
 }
@@ -90,13 +101,7 @@ const SAMPLES = 3;
 
 async function hasInstances(zk: ZooKeeper, path: string, names: readonly string[]): Promise<boolean> {
   for (const name of names.slice(0, SAMPLES)) {
-    const child = childPath(path, name);
-    const stat = await zk.exists(child).catch((error) => {
-      if (error instanceof NoAuthError) return null;
-      throw error;
-    });
-    if (stat === null || stat.dataLength === 0 || stat.dataLength > MAX_SAMPLE_BYTES) continue;
-    const node = await readIfExists(zk, child);
+    const node = await readIfExists(zk, childPath(path, name), MAX_INSTANCE_BYTES);
     if (node !== undefined && (await isInstance(node))) return true;
   }
   return false;
@@ -104,7 +109,7 @@ async function hasInstances(zk: ZooKeeper, path: string, names: readonly string[
 
 /** Searches a subtree for services, breadth-first. */
 export async function findServices(
-  { zk, reserveMemory }: Omit<Inspection, "limit">,
+  { zk, reserveMemory }: Omit<InspectionOptions, "limit">,
   top: string,
 ): Promise<FoundServices> {
   const services: { path: string; parent: string; instances: number }[] = [];
@@ -115,7 +120,7 @@ export async function findServices(
     await readEach(level, async ({ path, parent }) => {
       const children = await sampleChildren(zk, path, Math.max(SAMPLES, visitsLeft));
       if (children === null) {
-        isComplete &&= (await readIfExists(zk, path)) === undefined;
+        isComplete &&= (await readIfExists(zk, path, 0)) === undefined;
         return;
       }
       const { names, total, stat } = children;
@@ -127,7 +132,7 @@ export async function findServices(
       const visited = names.slice(0, visitsLeft);
       visitsLeft -= visited.length;
       isComplete &&= visited.length === total;
-      reserveMemory(visited.reduce((bytes, name) => bytes + path.length + name.length, 0));
+      reserveMemory(bytesOfNames(visited) + 2 * visited.length * path.length);
       for (const name of visited) nextLevel.push({ path: childPath(path, name), parent: path });
     });
     level = nextLevel;

@@ -44,7 +44,6 @@ async function readContenders<Kind extends string>(
   deadline: Deadline,
   onContender: ((contender: Contender<Kind>) => void) | undefined,
 ): Promise<Contender<Kind>[]> {
-  const members = (await queue.members(deadline)).sort(compareSequence);
   const read = async (member: Member<Kind>) => {
     const node = await retryIgnoringNoNode(
       queue.zk,
@@ -54,13 +53,16 @@ async function readContenders<Kind extends string>(
     if (node === null) return [];
     const contender = contenderAt(queue, member, node);
     onContender?.(contender);
-    return [contender];
+    return [{ member, contender }];
   };
-  const contenders: Contender<Kind>[][] = [];
-  for (let at = 0; at < members.length; at += MAX_CONCURRENT_READS) {
-    contenders.push((await Promise.all(members.slice(at, at + MAX_CONCURRENT_READS).map(read))).flat());
+  const found: { member: Member<Kind>; contender: Contender<Kind> }[] = [];
+  for await (const members of queue.memberPages(deadline)) {
+    members.sort(compareSequence);
+    for (let at = 0; at < members.length; at += MAX_CONCURRENT_READS) {
+      found.push(...(await Promise.all(members.slice(at, at + MAX_CONCURRENT_READS).map(read))).flat());
+    }
   }
-  return contenders.flat();
+  return found.sort((a, b) => compareSequence(a.member, b.member)).map(({ contender }) => contender);
 }
 
 /** Builds a contender from a queue member and its node. */

@@ -221,6 +221,11 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
     return this.membersOf(result?.children ?? []);
   }
 
+  /** Yields the members in parts, in no particular order. */
+  async *memberPages(deadline: Deadline): AsyncGenerator<Member<Kind>[], void, undefined> {
+    yield await this.members(deadline);
+  }
+
   /**
    * Parses child names into queue members, ignoring non-sequential nodes.
    * @throws ForeignNodeError for a sequential node of another format

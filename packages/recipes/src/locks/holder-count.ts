@@ -1,6 +1,7 @@
 /** Tells the holders of any recipe from its waiters. */
 import { type CallOptions, childPath, NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
-import { compareSequence } from "../locking/index.ts";
+import { pagesOfNames } from "../core/pages-of-names.ts";
+import { compareSequence, type Member } from "../locking/index.ts";
 import { parseContender } from "./contender-kinds.ts";
 import { SEMAPHORE_NODES } from "./semaphore.ts";
 
@@ -51,8 +52,12 @@ async function isWaitingLease(
   limits: CallOptions,
 ): Promise<boolean> {
   const mutex = semaphoreMutexOf(parent);
-  const { children } = await zk.getChildren(mutex, limits);
-  const [holder] = children.flatMap((name) => parseContender(name) ?? []).sort(compareSequence);
+  let holder: Member | undefined;
+  for await (const names of pagesOfNames(zk, mutex, limits)) {
+    for (const waiter of names.flatMap((name) => parseContender(name) ?? [])) {
+      if (holder === undefined || compareSequence(waiter, holder) < 0) holder = waiter;
+    }
+  }
   if (holder === undefined) return false;
   const [lock, node] = await Promise.all([childPath(mutex, holder.name), lease].map((path) => zk.exists(path, limits)));
   return !!lock && !!node && lock.ephemeralOwner === node.ephemeralOwner && lock.czxid < node.czxid;

@@ -1,6 +1,9 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { type OptionNames, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
+import { type Deadline, NO_TIMEOUT, type OptionNames, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
+import { mapKeyOf } from "../core/hash.ts";
+import { pagesOfNames } from "../core/pages-of-names.ts";
+import { checkChroot } from "../core/parents.ts";
 import { type Contender, contendersOf, type Member, NodeNames, WaitQueue } from "../locking/index.ts";
 import { isOwnershipName } from "../queues/claim.ts";
 import { type ContenderKind, parseContender } from "./contender-kinds.ts";
@@ -17,6 +20,14 @@ class AnyNames extends NodeNames<string> {
 class AnyWaitQueue extends WaitQueue {
   constructor(zk: ZooKeeper, path: string) {
     super(zk, path, { names: new AnyNames(MUTEX_NAMES) });
+  }
+
+  /** `onContender` sees each page before the next one is read, and can thus limit the memory of long names. */
+  override async *memberPages(deadline: Deadline): AsyncGenerator<Member[], void, undefined> {
+    const pages = pagesOfNames(this.zk, this.path, NO_TIMEOUT);
+    let page = await deadline.wait(pages.next());
+    if (page.done === true) await deadline.wait(checkChroot(this.zk));
+    for (; page.done !== true; page = await deadline.wait(pages.next())) yield this.membersOf(page.value);
   }
 
   override membersOf(children: readonly string[]): Member[] {
@@ -113,12 +124,12 @@ export async function inspectLocks(
 
 /** The waiters of a semaphore's mutex really wait for the holders of its leases, and not for the waiter that has the mutex. */
 function withoutSemaphoreMutexes(locks: readonly InspectedLock[]): InspectedLock[] {
-  const byPath = new Map(locks.map((lock) => [lock.path, lock]));
+  const byPath = new Map(locks.map((lock) => [mapKeyOf(lock.path), lock]));
   for (const lock of locks.filter(({ holders }) => holders[0]?.kind === "lease")) {
-    const mutex = byPath.get(semaphoreMutexOf(lock.path));
+    const mutex = byPath.get(mapKeyOf(semaphoreMutexOf(lock.path)));
     if (mutex === undefined) continue;
-    byPath.delete(mutex.path);
-    byPath.set(lock.path, { ...lock, waiting: [...lock.waiting, ...mutex.waiting] });
+    byPath.delete(mapKeyOf(mutex.path));
+    byPath.set(mapKeyOf(lock.path), { ...lock, waiting: [...lock.waiting, ...mutex.waiting] });
   }
   return [...byPath.values()];
 }
@@ -167,7 +178,7 @@ function findCycles(locks: readonly InspectedLock[]): DeadlockParticipant[][] {
 function participantsOf(locks: readonly InspectedLock[]): Iterable<Participant> {
   const participants = new Map<string, Participant>();
   const participantOf = (contender: Contender): Participant => {
-    const key = ownerOf(contender);
+    const key = mapKeyOf(ownerOf(contender));
     const participant = participants.get(key) ?? { waits: [], state: "new" };
     participants.set(key, participant);
     return participant;

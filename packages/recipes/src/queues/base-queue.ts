@@ -17,6 +17,7 @@ import {
   checkDeadLetterName,
   type DeadLetter,
   type DeadLetterOptions,
+  labelForRedrive,
   listDeadLetters,
   readDeadLetter,
   removeDeadLetter,
@@ -256,6 +257,7 @@ export abstract class BaseQueue<T> {
    * not wait for free capacity.
    * @param name The `name` of a {@link DeadLetter}.
    * @returns False if the dead letter does not exist.
+   * @throws CodecError if the node is not a valid dead letter of this kind of queue
    * @throws The same errors as `size`; see their `mayHaveHappened`.
    */
   redrive(name: string, options: WaitOptions = {}): Promise<boolean> {
@@ -265,9 +267,10 @@ export abstract class BaseQueue<T> {
       const path = `${settings.deadLetterPath}/${name}`;
       const letter = await readDeadLetter(settings, path, deadline);
       if (letter === null) return false;
+      const label = labelForRedrive(settings.names, letter, path);
       const acl = await aclForMove(settings, path, deadline);
       return this.#layout.add(1, deadline, (store) =>
-        removeDeadLetter(settings, path, deadline, (tx) => store.create(tx, letter.header, letter.body, acl)),
+        removeDeadLetter(settings, path, deadline, (tx) => store.create(tx, label, letter.body, acl)),
       );
     });
   }

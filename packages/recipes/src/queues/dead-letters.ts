@@ -8,11 +8,11 @@
  */
 import { inspect } from "node:util";
 import { type ACL, CodecError, CreateMode, NoNodeError, type Transaction, type WaitOptions } from "@vivarium/client";
-import { BULK, type Deadline } from "@vivarium/client/internal";
+import { BULK, type Deadline, pathProblem } from "@vivarium/client/internal";
 import { bytesOf } from "../core/codec.ts";
 import { nullIfMissing } from "../core/errors.ts";
 import { aclOption, checkChroot } from "../core/parents.ts";
-import type { EntryLabel, EntryNames } from "./entry-names.ts";
+import { type EntryLabel, type EntryNames, parseEntry } from "./entry-names.ts";
 import { readNode } from "./entry-store.ts";
 import { checkValue, type QueueSettings } from "./queue-options.ts";
 
@@ -49,6 +49,12 @@ interface Header extends EntryLabel {
   readonly prefix?: string | undefined;
 }
 
+interface StoredLetter {
+  readonly header: Header;
+  readonly body: Buffer;
+  readonly createdMs: number;
+}
+
 interface Failure {
   readonly entry: EntryLabel;
   readonly names: EntryNames;
@@ -60,6 +66,14 @@ interface Failure {
 }
 
 const MAX_ERROR_LENGTH = 1000;
+/** Curator does not limit ids. A dead letter drops an id that is longer. */
+const MAX_ID_LENGTH = 1000;
+/** It holds the longest error and, twice, the longest id, with every character escaped. */
+const MAX_HEADER_BYTES = 20_000;
+
+const isInteger = (value: unknown): value is number => Number.isSafeInteger(value);
+const isId = (id: unknown): id is string =>
+  typeof id === "string" && id.length <= MAX_ID_LENGTH && !/[/|]/.test(id) && pathProblem(`/queue-${id}`) === undefined;
 
 export const DEAD_LETTER_NAME = /^dead-[0-9]{10}$/;
 
@@ -79,7 +93,13 @@ export function describeFailure(error: unknown): string {
 /** Adds the creation of a dead letter to a transaction. */
 export function createDeadLetter(tx: Transaction, parent: string, failure: Failure): void {
   const { entry, names, body, acl, attempts, error } = failure;
-  const header: Header = { rank: entry.rank, id: entry.id, attempts, error, prefix: names.prefix(entry) };
+  const label = { rank: entry.rank, id: isId(entry.id) ? entry.id : undefined };
+  const header: Header = {
+    ...label,
+    attempts: Math.min(attempts, Number.MAX_SAFE_INTEGER),
+    error,
+    prefix: names.prefix(label),
+  };
   const data = Buffer.concat([Buffer.from(`${JSON.stringify(header)}\n`), bytesOf(body)]);
   tx.create(`${parent}/dead-`, data, { mode: CreateMode.PERSISTENT_SEQUENTIAL, ...aclOption(acl) });
 }
@@ -92,7 +112,7 @@ export async function readDeadLetter<T>(
   { zk }: QueueSettings<T>,
   path: string,
   deadline: Deadline,
-): Promise<{ header: Header; body: Buffer; createdMs: number } | null> {
+): Promise<StoredLetter | null> {
   const node = await readNode(zk, path, deadline);
   if (node === null) {
     await deadline.wait(checkChroot(zk));
@@ -103,17 +123,38 @@ export async function readDeadLetter<T>(
   return { ...letter, createdMs: node.stat.ctime };
 }
 
-/** Returns undefined if the data is not that of a dead letter. */
+/** Returns undefined if the data is not that of a dead letter. Any client may have written it, so each field is checked. */
 export function parseDeadLetter(nodeData: Buffer | null): { header: Header; body: Buffer } | undefined {
   const data = bytesOf(nodeData);
-  const headerEnd = data.indexOf("\n");
+  const headerEnd = data.subarray(0, MAX_HEADER_BYTES).indexOf("\n");
+  if (headerEnd === -1) return undefined;
+  let fields: Partial<Header> | null;
   try {
-    const { rank, id, attempts, error, prefix } = JSON.parse(data.toString("utf8", 0, headerEnd)) as Header;
-    if (!Number.isInteger(rank)) return undefined;
-    return { header: { rank, id, attempts, error, prefix }, body: data.subarray(headerEnd + 1) };
+    fields = JSON.parse(data.toString("utf8", 0, headerEnd));
   } catch {
     return undefined;
   }
+  const { rank, id, attempts, error, prefix } = fields ?? {};
+  const isValid =
+    isInteger(rank) &&
+    isInteger(attempts) &&
+    attempts >= 0 &&
+    typeof error === "string" &&
+    error.length <= MAX_ERROR_LENGTH &&
+    (id === undefined || isId(id)) &&
+    (prefix === undefined || typeof prefix === "string");
+  return isValid ? { header: { rank, id, attempts, error, prefix }, body: data.subarray(headerEnd + 1) } : undefined;
+}
+
+/**
+ * Returns the label of the entry that retries a dead letter.
+ * @throws CodecError if the queue's consumers could not parse that entry's name, which would stop them all
+ */
+export function labelForRedrive(names: EntryNames, { header, createdMs }: StoredLetter, path: string): EntryLabel {
+  // An item that has failed was due.
+  const label = { rank: names.isRankedByTime === true ? Math.min(header.rank, createdMs) : header.rank, id: header.id };
+  if (parseEntry(names, `${names.prefix(label)}0000000000`) !== undefined) return label;
+  throw new CodecError(path, `the rank ${header.rank} is not valid in this queue; remove it with deleteDeadLetter`);
 }
 
 /** Returns dead letters, oldest first. */

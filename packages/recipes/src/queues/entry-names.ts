@@ -120,14 +120,15 @@ export const ALL_ENTRY_NAMES: readonly EntryNames[] = [PLAIN.curator, curatorPri
  */
 const HAS_DUE_TIME = /^queue-\|(?!\d+\|)[0-9A-F]{11}\|/;
 
+/** Returns the kind of queue that an entry is from, or undefined if the name is not that of an entry. */
+export function entryNamesOf(name: string): EntryNames | undefined {
+  return (HAS_DUE_TIME.test(name) ? [DELAY] : ALL_ENTRY_NAMES).find((names) => parseEntry(names, name) !== undefined);
+}
+
 /** Parses the name of an entry of any kind of queue. */
 export function parseAnyEntry(name: string): Entry | undefined {
-  if (HAS_DUE_TIME.test(name)) return parseEntry(DELAY, name);
-  for (const names of ALL_ENTRY_NAMES) {
-    const entry = parseEntry(names, name);
-    if (entry !== undefined) return entry;
-  }
-  return undefined;
+  const names = entryNamesOf(name);
+  return names && parseEntry(names, name);
 }
 
 /** Orders entries by rank and then by sequence number, allowing for overflow. */
