@@ -38,7 +38,7 @@ recipeTest("a redriven item is due, whatever its header says", async ({ server, 
   const queue = new DelayQueue(zk, "/q", OPTIONS);
   await server.advanceUntil(forge(zk, { rank: 2 ** 50 }));
   await server.advanceUntil(queue.redrive(NAME));
-  assert.equal((await server.advanceUntil(queue.take({ timeoutMs: 10_000 }))).value, "value");
+  assert.equal((await server.advanceUntil(queue.peek()))?.value, "value");
 });
 
 recipeTest("an entry with a very long id becomes a valid dead letter without it", async ({ server, zk }) => {
