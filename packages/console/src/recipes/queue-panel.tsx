@@ -38,7 +38,7 @@ const STATE_COLUMNS: Readonly<Record<ItemState, readonly Column<Item>[]>> = {
       ),
       stretches: true,
     },
-    FAILURES_COLUMN,
+    { ...FAILURES_COLUMN, cell: ({ error, failures }) => (error === null ? "?" : failures) },
     ageColumn("Failed"),
   ],
 };

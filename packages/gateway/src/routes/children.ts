@@ -17,6 +17,8 @@ const FULL_PAGE_BYTES = 1 << 20;
 const MAX_CONCURRENT_READS = 16;
 /** The maximum size of a page that includes more than names, or is in order of creation. */
 const MAX_READS = 10_000;
+/** The maximum size of any page. A response is encoded in one turn of the event loop. */
+const MAX_NAMES = 100_000;
 /** The memory of a Buffer besides its bytes. */
 const BUFFER_OBJECT_BYTES = 128;
 
@@ -46,7 +48,7 @@ const list = route({
     limit: integerParameter(1, 1_000_000)
       .prefault(1000)
       .describe(
-        `The maximum page size. A page is shorter if its data is large, and has at most ${MAX_READS} entries unless include=names and order=name.`,
+        `The maximum page size. A page is shorter if its data is large, and has at most ${MAX_READS} entries, or ${MAX_NAMES} with include=names and order=name.`,
       ),
     after: z.string().default("").describe("The `next` value of the previous page."),
     include: z
@@ -91,7 +93,7 @@ const list = route({
       reserveMemory,
       after: after === "" ? [] : after.split("/"),
       recursive,
-      limit: include === "names" ? limit : Math.min(limit, MAX_READS),
+      limit: Math.min(limit, include === "names" ? MAX_NAMES : MAX_READS),
     };
     const list = () => namesBelow(zk, path, walk);
     const { names, isLastPage } = await (recursive ? walks.run(exchange, list) : list());

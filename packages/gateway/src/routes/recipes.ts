@@ -77,10 +77,7 @@ const Recipe = z.discriminatedUnion("type", [
     delayed: itemsOf({ dueMs: z.number().describe("Unix time in milliseconds.") }),
     running: itemsOf({ consumer: z.object(summaryShape).nullable() }),
     dead: itemsOf({
-      error: z
-        .string()
-        .nullable()
-        .describe("Null if the node is unreadable or omitted, or is not a valid dead letter."),
+      error: z.string().nullable().describe("Null, and failures is 0, if the node is unreadable, omitted or invalid."),
     }),
   }),
 ]);
