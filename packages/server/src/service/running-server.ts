@@ -37,6 +37,8 @@ export interface RunningServer {
    * @param snapshot the content of a snapshot file
    * @returns the last zxid in the snapshot
    * @throws ProtocolError if the snapshot is incomplete or corrupt; the data is unchanged in that case
+   * @throws StorageError if the snapshot cannot be written, in which case the server keeps serving the old data. After a
+   *   later disk error the server stops, and its files hold the old data or the snapshot's.
    */
   restore?(snapshot: AsyncIterable<Uint8Array>): Promise<Zxid>;
   /**

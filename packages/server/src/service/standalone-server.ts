@@ -5,6 +5,7 @@ import { FencedPath } from "../extensions/index.ts";
 import { LeaderPath, type Replication } from "../requests/index.ts";
 import { SessionExpiry, SessionIds, Sessions, SessionTracker } from "../sessions/index.ts";
 import { readClusterId, refuseUnfinishedRepair } from "../storage/index.ts";
+import type { DataTree } from "../tree/index.ts";
 import { BaseServer } from "./base-server.ts";
 import { ContainerReaper } from "./container-reaper.ts";
 import { crc32, Database } from "./database.ts";
@@ -17,6 +18,14 @@ import { ZooKeeperServer } from "./zookeeper-server.ts";
 
 /** The server ID in the session IDs of a standalone server, which has no myid file. Apache ZooKeeper also uses 1. */
 const STANDALONE_SERVER_ID = 1;
+
+const RESTORE_CANCELLED = "the server is shutting down, so nothing was restored";
+
+interface Upload {
+  readonly tree: DataTree;
+  /** Whether the tree matches the digest in its snapshot. */
+  readonly isExact: boolean;
+}
 
 /**
  * A server without an ensemble. Startup opens the data directories, recovers the tree, starts serving and opens the
@@ -34,6 +43,9 @@ export class StandaloneServer extends BaseServer implements RunningServer {
   #expiry: SessionExpiry | null = null;
   #reaper: ContainerReaper | null = null;
   #hasServed = false;
+  /** The restore that is writing its files, if any. */
+  #restoring: Promise<void> | null = null;
+  readonly #shutdown = new AbortController();
 
   status(): ServerStatus {
     return {
@@ -113,24 +125,42 @@ export class StandaloneServer extends BaseServer implements RunningServer {
     if (this.#server === null || database === null || auth === null) throw new Error("the server is not running");
     const mismatchesBefore = this.stats.digestMismatches;
     const tree = await database.read(snapshot);
+    const zxid = tree.lastProcessedZxid;
+    const isExact = this.stats.digestMismatches === mismatchesBefore;
+    if (this.isStopping) throw new Error(RESTORE_CANCELLED);
+    if (this.#restoring !== null) throw new Error("another restore is in progress; try again when it has finished");
+    this.#restoring = this.#replaceData(database, auth, { tree, isExact }).finally(() => {
+      this.#restoring = null;
+    });
+    await this.#restoring;
+    return zxid;
+  }
+
+  /** See "Restoring an uploaded snapshot" in docs/internals/file-formats.md. */
+  async #replaceData(database: Database, auth: ServerAuth, { tree, isExact }: Upload): Promise<void> {
+    const staged = await database.storage.stageRestore(tree.snapshotSource(), {
+      expectedBytes: tree.snapshotBytes,
+      signal: this.#shutdown.signal,
+    });
+    if (staged === null || this.isStopping) throw new Error(RESTORE_CANCELLED);
     try {
       this.#expiry?.stop();
       this.#reaper?.stop();
       this.port.listener.endService("the data is being restored from a snapshot");
       await database.quiesce();
       database.tree = tree;
-      this.#clusterId = await renewStandaloneId(database, this.options.environment);
-      await database.replaceFiles({ isRestore: true });
+      await database.commitRestore(staged, async () => {
+        this.#clusterId = await renewStandaloneId(database, this.options.environment);
+      });
       tree.markExact();
-      if (this.stats.digestMismatches === mismatchesBefore) database.digestAlarm.close("a snapshot was restored");
+      if (isExact) database.digestAlarm.close("a snapshot was restored");
       await this.#serve(database, auth);
       database.resumeSnapshots();
     } catch (error) {
-      // A partial restore leaves a mix of old and new data, so the server must stop.
+      // Only a recovery can tell whether the files hold the old tree or the new one.
       this.termination.fail("a snapshot could not be restored", error as Error);
       throw error;
     }
-    return tree.lastProcessedZxid;
   }
 
   #beginService(database: Database, auth: ServerAuth, firstId: bigint): ZooKeeperServer {
@@ -164,6 +194,9 @@ export class StandaloneServer extends BaseServer implements RunningServer {
   }
 
   protected async shutDown(): Promise<void> {
+    this.#shutdown.abort();
+    // A restore must not change files after the directories are unlocked. Its caller reports its failure.
+    if (this.#restoring !== null) await this.#restoring.catch(() => {});
     this.#expiry?.stop();
     this.#reaper?.stop();
     await this.port.close(async () => {

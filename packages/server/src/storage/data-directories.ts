@@ -1,7 +1,7 @@
 import { dirname, join, resolve } from "node:path";
 import type { Disk, DiskLock } from "@vivarium/core/runtime";
 import { exists } from "./file-access.ts";
-import { listLogs, listSnapshots, namesIn, VERSION_DIRECTORY } from "./file-names.ts";
+import { listLogs, listSnapshots, namesIn, STAGED_RESTORE_FILE, VERSION_DIRECTORY } from "./file-names.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
 import { WATERMARK_FILE } from "./watermark-file.ts";
 
@@ -132,7 +132,7 @@ const UNFINISHED_SNAPSHOT = /^snapshot\.[0-9a-fA-F]+(\.(gz|snappy))?(\.[0-9a-f]+
 /** Removes the temporary files of snapshots that a crash interrupted. */
 async function removeUnfinished(disk: Disk, directory: string): Promise<void> {
   for (const name of await namesIn(disk, directory)) {
-    if (!UNFINISHED_SNAPSHOT.test(name)) continue;
+    if (!UNFINISHED_SNAPSHOT.test(name) && !name.startsWith(STAGED_RESTORE_FILE)) continue;
     const path = join(directory, name);
     await disk.unlink(path).catch((error) => {
       throw storageErrorFrom(error, path, "removing an unfinished snapshot");

@@ -47,3 +47,28 @@ export async function unlinkDurably(disk: Disk, path: string, operation: string)
     throw storageErrorFrom(error, path, operation);
   }
 }
+
+/** Whether `link` failed because the file system has no hard links, or none between these directories. */
+export function lacksHardLinks(error: unknown): boolean {
+  return ["EXDEV", "EPERM", "ENOTSUP", "ENOSYS"].includes((error as { code?: string }).code ?? "");
+}
+
+/**
+ * Durably renames the only copy of some data within its directory. If the file system has hard links, the new name is
+ * durable before the old one is removed.
+ * @param to must not exist
+ * @throws StorageError, which names `operation`
+ */
+export async function renameDurably(
+  disk: Disk,
+  { from, to }: { from: string; to: string },
+  operation: string,
+): Promise<void> {
+  try {
+    await disk.link(from, to).catch((error) => (lacksHardLinks(error) ? disk.rename(from, to) : Promise.reject(error)));
+    await disk.syncDirectory(dirname(to));
+  } catch (error) {
+    throw storageErrorFrom(error, to, operation);
+  }
+  if (await exists(disk, from, operation)) await unlinkDurably(disk, from, operation);
+}

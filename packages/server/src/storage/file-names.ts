@@ -11,6 +11,9 @@ import { StorageError, storageErrorFrom } from "./storage-error.ts";
 
 export const VERSION_DIRECTORY = "version-2";
 
+/** An upload of the admin command `restore` before its commit point. Apache would load a name that begins with "snapshot.". */
+export const STAGED_RESTORE_FILE = "vivarium.restore";
+
 export const Compression = { none: "", gzip: "gz", snappy: "snappy" } as const;
 /** How a snapshot is compressed: its file name's extension, and `snapshot.compression.method`. */
 export type Compression = (typeof Compression)[keyof typeof Compression];

@@ -67,6 +67,7 @@ export {
   logPartChunks,
 } from "./log-parts.ts";
 export { damageAtEnd, hasGrown, intactText, type TornTail, tailOf, tailText } from "./log-tail.ts";
+export { makeDurable } from "./make-durable.ts";
 export {
   clusterIdOf,
   DEFAULT_EPOCH_INCREMENT,

@@ -9,7 +9,7 @@ import type { Disk } from "@vivarium/core/runtime";
 import { writeFileAtomically } from "./atomic-file.ts";
 import type { DataDirectories } from "./data-directories.ts";
 import { readDigestAlarm } from "./digest-alarm-file.ts";
-import { copyDurably, exists, unlinkDurably, withFile } from "./file-access.ts";
+import { copyDurably, exists, lacksHardLinks, unlinkDurably, withFile } from "./file-access.ts";
 import { listLogs, listSnapshots, VERSION_DIRECTORY } from "./file-names.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
 
@@ -19,9 +19,6 @@ const NOTE = `These snapshots and logs existed when a digest alarm opened. The n
 To free their space, delete ${PRESERVED_DIRECTORY}/${VERSION_DIRECTORY} in dataDir and dataLogDir. Keep this file while the alarm is open.
 See docs/operations/digests.md.
 `;
-
-/** The errors of a file system that has no hard links, or none between these directories. */
-const NO_HARD_LINKS = new Set(["EXDEV", "EPERM", "ENOTSUP", "ENOSYS"]);
 
 const notePath = ({ dataDir }: DataDirectories): string => join(dataDir, PRESERVED_DIRECTORY, "README");
 const placeOf = (directory: string): string => join(dirname(directory), PRESERVED_DIRECTORY, VERSION_DIRECTORY);
@@ -50,7 +47,7 @@ async function preserveFile(disk: Disk, path: string): Promise<void> {
   try {
     await disk.link(path, preservedPath(path));
   } catch (error) {
-    if (NO_HARD_LINKS.has(codeOf(error))) return copyFile(disk, path, preservedPath(path));
+    if (lacksHardLinks(error)) return copyFile(disk, path, preservedPath(path));
     // An earlier attempt may have linked the file, and a cleanup job may have deleted it.
     if (codeOf(error) !== "EEXIST" && (await exists(disk, path))) throw error;
   }

@@ -15,6 +15,8 @@ export interface WriteSnapshotOptions {
   clock: Clock;
   /** The version-2 directory of dataDir. */
   directory: string;
+  /** Default: the name under which recovery loads the snapshot. */
+  path?: string;
   compression: Compression;
   /** `serializeLastProcessedZxid.enabled`: whether the file ends with the last processed zxid. */
   lastProcessedZxid: boolean;
@@ -56,7 +58,7 @@ export async function writeSnapshot(
   options: WriteSnapshotOptions,
 ): Promise<SnapshotFile | null> {
   const { disk, directory, compression, unfinishedSuffix, signal, onComplete } = options;
-  const path = snapshotPath(directory, source.zxid, compression);
+  const path = options.path ?? snapshotPath(directory, source.zxid, compression);
   const unfinished = `${path}.${unfinishedSuffix}.tmp`;
   try {
     const file = await disk.open(unfinished, "create");

@@ -231,6 +231,16 @@ test("a failed sync of a read-only log prevents a start", async () => {
   await assert.rejects(startServer(env), /log\.1: syncing failed: .*EINVAL/);
 });
 
+test("a failed replacement keeps a log that has no snapshot, as `recover` finds it after ZooKeeper 3.4", async () => {
+  const env = createTestEnvironment();
+  const server = await startServer(env);
+  await write(env, server, 1, 10);
+  env.disk.fault = (operation, path) => (operation === "write" && path.includes("snapshot.") ? "ENOSPC" : null);
+  await assert.rejects(env.settle(server.storage.replace({ ...server.state.source(), zxid: EPOCH })), /ENOSPC/);
+  env.disk.crash();
+  assert.equal((await startServer(env)).recovered.lastProcessedZxid, 10);
+});
+
 test("readLog never crosses a gap that only a snapshot covers, even into a new epoch", async () => {
   const env = createTestEnvironment();
   const server = await startServer(env);

@@ -2,11 +2,12 @@ import { join } from "node:path";
 import { invariant } from "@vivarium/core/base";
 import type { Reader } from "@vivarium/core/jute";
 import { assertEntryZxid, type SnapshotSource, type Zxid, zxidHex } from "@vivarium/core/protocol";
-import type { Clock, Disk, Random, Timer } from "@vivarium/core/runtime";
+import { type Clock, type Disk, isDiskFull, type Random, type Timer } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import { DataDirectories } from "./data-directories.ts";
 import { EpochFiles } from "./epoch-files.ts";
-import type { SnapshotFile } from "./file-names.ts";
+import { renameDurably, unlinkDurably } from "./file-access.ts";
+import { listSnapshots, type SnapshotFile, STAGED_RESTORE_FILE, snapshotPath } from "./file-names.ts";
 import { expectedSuccessor, LogContinuity } from "./log-continuity.ts";
 import { LogIndex } from "./log-index.ts";
 import { purge } from "./purge.ts";
@@ -15,6 +16,7 @@ import type { OnRecoveryProgress } from "./recovery-progress.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
 import { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
+import { StorageError } from "./storage-error.ts";
 import { canTruncateTo, removeSnapshotsAfter, type TruncateOptions, truncateAfter } from "./truncation.ts";
 import { readTxnLog } from "./txn-log-reader.ts";
 import { type SyncedGroup, TxnLogWriter } from "./txn-log-writer.ts";
@@ -63,6 +65,8 @@ interface RunningSnapshot {
 const TWO_POW_32 = 0x1_0000_0000;
 const HOUR_MS = 60 * 60 * 1000;
 const KB = 1024;
+/** The space that a restore leaves for the small files that it writes after its commit point. */
+const RESTORE_RESERVE_BYTES = 64 * KB;
 
 /**
  * The single entry point to everything that a server keeps on disk.
@@ -435,17 +439,17 @@ export class Storage {
    * snapshot, and records the gap before it in the watermark file. Later snapshots are removed once the new one is
    * durable. Otherwise a crash could leave a member that votes with its epoch, but with a much shorter history.
    *
-   * @param options.isRestore remove the later snapshots first. Without its log a snapshot is fuzzy, and no leader would
-   *   complete it after a crash.
+   * A crash can leave the old state without those transactions, so they must be ones that no client relies on. To replace
+   * committed transactions, use {@link stageRestore}.
    * @throws StorageError
    */
-  replace(source: SnapshotSource, { isRestore = false } = {}): Promise<SnapshotFile | null> {
+  replace(source: SnapshotSource): Promise<SnapshotFile | null> {
     return this.exclusively(async () => {
       const { zxid } = source;
       try {
         await this.#stopSnapshots();
         await this.#log.close();
-        await this.#truncateFiles({ zxid, keepsSnapshots: !isRestore });
+        await this.#truncateFiles({ zxid, keepsSnapshots: true });
       } catch (error) {
         source.close();
         throw error;
@@ -459,6 +463,76 @@ export class Storage {
       await this.#watermark.replaced(zxid);
       if (file !== null) this.#durableBase = zxid;
       return file;
+    });
+  }
+
+  /**
+   * Writes a snapshot for {@link commitRestore}. The stored state is unchanged, and appends can continue. See "Restoring an
+   * uploaded snapshot" in docs/internals/file-formats.md.
+   * @param options.expectedBytes the uncompressed size
+   * @returns null if `options.signal` aborted it
+   * @throws StorageError
+   */
+  async stageRestore(
+    source: SnapshotSource,
+    { expectedBytes, signal }: { expectedBytes: number; signal: AbortSignal },
+  ): Promise<SnapshotFile | null> {
+    const { disk, clock } = this.#options;
+    const directory = this.directories.snapshots;
+    const path = join(directory, STAGED_RESTORE_FILE);
+    try {
+      return await writeSnapshot(source, {
+        disk,
+        clock,
+        directory,
+        path,
+        compression: this.#config.snapshotCompression,
+        lastProcessedZxid: this.#config.serializeLastProcessedZxid,
+        unfinishedSuffix: "0",
+        signal,
+        expectedBytes: expectedBytes + RESTORE_RESERVE_BYTES,
+        onComplete: () => {},
+      });
+    } catch (error) {
+      if (!(error instanceof StorageError)) throw error;
+      // If this fails too, the next start removes the file.
+      await disk.unlink(path).catch(() => {});
+      const problem = `the uploaded snapshot cannot be written: ${(error.cause as Error).message}`;
+      const remedy = isDiskFull(error) ? "Free some space on this disk" : "Check this path and its disk";
+      throw new StorageError(path, problem, `Nothing was changed. ${remedy}, and try again.`, error.cause);
+    }
+  }
+
+  /**
+   * Replaces the stored state with a staged snapshot, which may be older. After a failure or a crash, recovery finds the
+   * old state or the new one, possibly at a later zxid.
+   * @param onCommitted awaited once recovery finds the new state, before the stored zxid can decrease
+   * @throws StorageError, after which the server must stop
+   */
+  commitRestore(staged: SnapshotFile, onCommitted: () => Promise<void>): Promise<SnapshotFile> {
+    return this.exclusively(async () => {
+      const { disk } = this.#options;
+      const { zxid, compression } = staged;
+      const directory = this.directories.snapshots;
+      const operation = "restoring a snapshot";
+      await this.#stopSnapshots();
+      await this.#log.close();
+      const snapshots = await listSnapshots(disk, directory);
+      const lastStored = Math.max(this.#last, snapshots[0]?.zxid ?? 0);
+      const newest = snapshotPath(directory, Math.max(zxid, lastStored + 1), compression);
+      await renameDurably(disk, { from: staged.path, to: newest }, operation);
+      await onCommitted();
+      for (const old of snapshots) if (old.zxid >= zxid) await unlinkDurably(disk, old.path, operation);
+      await this.#truncateFiles({ zxid, keepsSnapshots: true });
+      await this.#watermark.replaced(zxid);
+      const path = snapshotPath(directory, zxid, compression);
+      if (path !== newest) await renameDurably(disk, { from: newest, to: path }, operation);
+      this.#last = zxid;
+      this.#durableBase = zxid;
+      this.#schedule.restart();
+      this.#isScheduledDue = false;
+      this.#needsCatchUp = false;
+      return { path, zxid, compression };
     });
   }
 

@@ -58,8 +58,8 @@ export async function canTruncateTo(disk: Disk, directories: DataDirectories, zx
 /**
  * Implements TRUNC: removes everything after a zxid, in an order that leaves a usable directory after a crash at any
  * point. Later snapshots are removed first, because loading one would restore the truncated transactions. Later log
- * files follow, newest first, and then the tail of the remaining file. If no snapshot is at or before `zxid`, the whole
- * log is removed.
+ * files follow, newest first, and then the tail of the remaining file. If every snapshot is after `zxid`, the whole
+ * log is removed. If there is no snapshot, the log is the only copy of the state, and is kept up to `zxid`.
  *
  * The log must be closed, and the state must be reloaded afterwards.
  * @throws StorageError, after which the server must stop
@@ -70,7 +70,7 @@ export async function truncateAfter(options: TruncateOptions): Promise<void> {
   const snapshots = await listSnapshots(disk, directories.snapshots);
   const logs = await listLogs(disk, directories.logs);
   const base = snapshots.find((snapshot) => snapshot.zxid <= zxid);
-  if (base === undefined) {
+  if (base === undefined && snapshots.length > 0) {
     await beforeChange(-1);
     // Remove the log first, because the next start would refuse a log without a snapshot.
     await removeAll(disk, logs.reverse());
@@ -78,7 +78,7 @@ export async function truncateAfter(options: TruncateOptions): Promise<void> {
     return;
   }
   const cut = await findTruncationPoint(disk, logs, zxid);
-  await beforeChange(Math.max(base.zxid, cut?.last ?? -1));
+  await beforeChange(Math.max(base?.zxid ?? -1, cut?.last ?? -1));
   try {
     if (!keepsSnapshots) await removeSnapshotsAfter(disk, directories, zxid);
     await removeAll(disk, logs.filter((log) => log.zxid > zxid).reverse());
