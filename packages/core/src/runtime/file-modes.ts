@@ -52,14 +52,17 @@ export async function createExclusively(path: string, { like, isSecret }: Create
 }
 
 /**
- * Replaces a file atomically: a reader sees the old content or the new. The file keeps its mode and, as far as this
- * process may, its owner and group. If `path` is a symbolic link, the link is replaced, not its target.
+ * Replaces a file atomically: a reader sees the old content or the new, even after a power failure. The file keeps its
+ * mode and, as far as this process may, its owner and group. If `path` is a symbolic link, the link is replaced, not its
+ * target.
  */
 export async function replaceFile(path: string, content: string | Uint8Array): Promise<void> {
   const tempPath = join(dirname(path), `.vivarium-${randomBytes(12).toString("hex")}.tmp`);
   const fd = await createExclusively(tempPath, { like: path });
   try {
-    await promisify(fs.writeFile)(fd, content).finally(() => promisify(fs.close)(fd));
+    await promisify(fs.writeFile)(fd, content)
+      .then(() => promisify(fs.fsync)(fd))
+      .finally(() => promisify(fs.close)(fd));
     await renameWithRetry(tempPath, path);
   } catch (error) {
     await rm(tempPath, { force: true });

@@ -9,6 +9,7 @@ import {
   listLogs,
   listSnapshots,
   lowerWatermark,
+  makeDurable,
   type TornTail,
   tailOf,
   WATERMARK_FILE,
@@ -137,6 +138,8 @@ async function replace(disk: NodeDisk, file: string, ignoreChecksums: boolean): 
   let backupPath = `${file}.before-repair`;
   for (let number = 2; (await disk.stat(backupPath)) !== null; number++) backupPath = `${file}.before-repair.${number}`;
   await copyFile(file, backupPath, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+  // After the rename, only this copy has the discarded records.
+  await makeDurable(disk, backupPath);
   const repaired = `${file}.repaired.tmp`;
   // Remove the temporary file of an interrupted repair.
   if ((await disk.stat(repaired)) !== null) await disk.unlink(repaired);

@@ -1,6 +1,6 @@
-import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, readFile, realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { FileMode, homeDirectory } from "@vivarium/core/runtime";
+import { FileMode, homeDirectory, replaceFile } from "@vivarium/core/runtime";
 
 const KEPT_LINES = 1000;
 
@@ -24,7 +24,9 @@ export class HistoryFile {
     const lines = text.split("\n").filter((line) => line !== "");
     const kept = lines.slice(-KEPT_LINES);
     if (lines.length > 2 * KEPT_LINES)
-      await writeFile(this.#file, `${kept.join("\n")}\n`, { mode: FileMode.secretFile }).catch(() => {});
+      await realpath(this.#file)
+        .then((file) => replaceFile(file, `${kept.join("\n")}\n`))
+        .catch(() => {});
     return kept.reverse();
   }
 
