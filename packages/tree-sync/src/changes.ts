@@ -142,11 +142,16 @@ function* sequenceChanges(counters: ReadonlyMap<string, Counter>, ancestorSequen
 }
 
 /**
- * Refuses changes to `live` that would lock a user out, or that are certain to fail.
+ * Refuses changes to `live` that would lock a user out, that are certain to fail, or that overwrite nodes from the root
+ * (see {@link preserveRoot}).
  *
  * @throws TreeSyncError
  */
-export function checkChanges(changes: readonly Change[], live: Pick<LiveTree, "skipped" | "hasChroot">): void {
+export function checkChanges(
+  changes: readonly Change[],
+  live: Pick<LiveTree, "root" | "skipped" | "hasChroot">,
+  options: RootOptions = {},
+): void {
   const reserved = changes.find((change) => overwrites(change) && change.path !== "/" && isSpecialPath(change.path));
   if (reserved !== undefined && !live.hasChroot)
     throw new TreeSyncError(`Nothing was changed: ${reserved.path} belongs to the server. Choose another destination.`);
@@ -166,4 +171,5 @@ export function checkChanges(changes: readonly Change[], live: Pick<LiveTree, "s
       );
     }
   }
+  if (changes.some(overwrites)) preserveRoot(live.root, options, "overwrite");
 }

@@ -5,16 +5,27 @@ export interface RootOptions {
   readonly noPreserveRoot?: boolean | undefined;
 }
 
+const DANGERS = {
+  delete: "the target is /, so this command can delete every node",
+  overwrite: "the target is /, so this command can overwrite every node",
+  source: "the source is /, so this command would replace nodes of the destination with those of the root",
+} as const;
+
 /**
- * Refuses a recursive delete or a prune of the root, which an empty variable in `/$APP` would cause. A confirmation is not
- * enough, because scripts always pass --yes.
+ * Refuses to delete or overwrite nodes in a command whose target or source is the root, which an empty variable in `/$APP`
+ * would cause. A confirmation is not enough, because scripts always pass --yes.
  *
- * @param target a valid absolute path as the operator sees it, so "/" can also be the root of a chroot or of a tree file
+ * @param path a valid absolute path as the operator sees it, so "/" can also be the root of a chroot or of a tree file
+ * @param use what the command does with `path`
  * @throws TreeSyncError
  */
-export function preserveRoot(target: string, { noPreserveRoot = false }: RootOptions): void {
-  if (target !== "/" || noPreserveRoot) return;
+export function preserveRoot(
+  path: string | undefined,
+  { noPreserveRoot = false }: RootOptions,
+  use: keyof typeof DANGERS = "delete",
+): void {
+  if (path !== "/" || noPreserveRoot) return;
   throw new TreeSyncError(
-    "Nothing was changed: the target is /, so this command can delete every node. Check the path for an empty variable. If you mean the root, add --no-preserve-root.",
+    `Nothing was changed: ${DANGERS[use]}. Check the path for an empty variable. If you mean the root, add --no-preserve-root.`,
   );
 }

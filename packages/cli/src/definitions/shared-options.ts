@@ -28,7 +28,7 @@ export const partialOption = () =>
   new Option("--allow-partial", "Accept a point in the middle of a recursive delete, which lacks part of the subtree");
 
 /** The `--no-preserve-root` option, for commands that run the shell's `apply`. */
-export const rootOption = () => new Option("--no-preserve-root", "Allow deleting znodes if the subtree is /");
+export const rootOption = () => new Option("--no-preserve-root", "Allow / as the subtree");
 
 /**
  * The `--auth-file` option.

@@ -1,4 +1,4 @@
-// An empty variable turns `/$APP` into `/`. No command may then delete nodes without --no-preserve-root.
+// An empty variable turns `/$APP` into `/`. No command may then delete or overwrite nodes without --no-preserve-root.
 
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
@@ -70,6 +70,76 @@ for (const script of ["mirror /kafka JSON", "mirror /kafka JSON/"]) {
     assert.deepEqual(await state(), before);
     await run(`${script} --no-preserve-root`);
     assert.doesNotMatch((await state())[1] ?? "", /port/);
+  });
+}
+
+/** Makes /port differ from the file and from /template/port. */
+const DIFFERENCE = "create /port 81";
+const overwrites = [
+  "apply FILE",
+  "apply FILE --under /",
+  "cd /kafka\napply FILE --under ..",
+  "import FILE --conflict overwrite",
+  "import FILE --under / --conflict overwrite",
+  "cp -R -o JSON /",
+  "cp -R -o JSON zk://HOST/",
+  "cp -o file://FILE /",
+  "cp -R / JSON",
+  "cp -R / JSON/",
+  "cp -o /port JSON/",
+  "cp -o / /port",
+  "cp -o / file://FILE",
+  "cp -R -o JSON/ /kafka",
+  "mirror JSON/ /kafka",
+  "mirror / JSON/app",
+];
+
+for (const chroot of ["", "/tenant"]) {
+  for (const script of chroot === "" ? overwrites : ["apply FILE", "cp -o / /port"]) {
+    test(`${JSON.stringify(script)} overwrites only with --no-preserve-root${chroot && " in a chroot"}`, async (t) => {
+      const { run, state } = await start(t, chroot);
+      await run(`${DIFFERENCE}\ncreate /kafka/port 82`);
+      const before = await state();
+      const { code, err } = await run(script);
+      assert.deepEqual([code, await state()], [1, before]);
+      assert.match(err, /Nothing was changed.*add --no-preserve-root/);
+      const allowed = await run(`${script} --no-preserve-root`);
+      assert.equal(allowed.code, 0, allowed.err);
+      assert.notDeepEqual(await state(), before);
+    });
+  }
+}
+
+for (const script of ["mirror zk://OTHER/ /kafka", "mirror zk://OTHER /kafka", "cp -R -o zk://OTHER/ /template"]) {
+  test(`${script} needs --no-preserve-root for the root of its source`, async (t) => {
+    const [{ run, state }, other] = [await start(t), await TestServer.start()];
+    t.after(() => other.stop());
+    await runShellScript(other, [DIFFERENCE]);
+    const line = script.replace("OTHER", other.connectString);
+    const before = await state();
+    assert.match((await run(line)).err, /the source is \/.*--no-preserve-root/);
+    assert.deepEqual(await state(), before);
+    assert.equal((await run(`${line} --no-preserve-root`)).code, 0);
+  });
+}
+
+/** Makes the root's own data match the file, which then only creates a node. */
+const SAME_ROOT = "cp -o JSON / --no-preserve-root";
+
+for (const script of [
+  `${SAME_ROOT}\napply FILE`,
+  `${SAME_ROOT}\nimport FILE --conflict overwrite`,
+  `${SAME_ROOT}\ncp -R -o JSON /`,
+  "cp -R / JSON/backup",
+  `${DIFFERENCE}\nimport FILE --conflict skip`,
+  `${DIFFERENCE}\nimport FILE --conflict overwrite --dry-run`,
+  `${DIFFERENCE}\nplan FILE`,
+  "mirror JSON /kafka",
+  "set /template/port 81\ncp -R /template JSON",
+]) {
+  test(`${JSON.stringify(script)} does not need --no-preserve-root`, async (t) => {
+    const { code, err } = await (await start(t)).run(script);
+    assert.equal(code, 0, err);
   });
 }
 

@@ -47,7 +47,8 @@ export interface ImportPlan {
 export function planImport(path: string, file: unknown, subtree: LiveTree): ImportPlan {
   const entries = entriesOf(file, "The file");
   const changes = planChanges({ entries }, subtree, { prune: false });
-  checkChanges(changes, subtree);
+  // The operator has opened this node, and chooses in the dialog whether to overwrite.
+  checkChanges(changes, subtree, { noPreserveRoot: true });
   const changed = new Set(changes.filter(({ what }) => what !== "sequence").map((change) => change.path));
   return {
     creates: changes.filter((change) => !overwrites(change)),

@@ -276,6 +276,21 @@ const restorers = {
   },
 };
 
+test("restore --subtree / needs --no-preserve-root without --prune too, even to bring back a deleted node", async (t) => {
+  const { zk, hosts, dataDir, folder } = await start(t);
+  await zk.create("/kafka");
+  await run(backupCommand, dataDir, "--to", folder);
+  await zk.delete("/kafka");
+  const restore = (...options: string[]) =>
+    run(restoreCommand, folder, "--subtree", "/", "--server", hosts, ...options);
+  assert.equal((await restore()).code, 0);
+  const { code, err } = await restore("--yes");
+  assert.deepEqual([code, await zk.exists("/kafka")], [1, null]);
+  assert.match(err, /Nothing was changed.*--no-preserve-root/);
+  assert.equal((await restore("--yes", "--no-preserve-root")).code, 0);
+  assert.notEqual(await zk.exists("/kafka"), null);
+});
+
 for (const [tool, prepare] of Object.entries(restorers)) {
   test(`${tool} prunes the root only with --no-preserve-root`, async (t) => {
     const fixture = await start(t);

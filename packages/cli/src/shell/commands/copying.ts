@@ -1,20 +1,20 @@
-import { type Entry, hasMaskedHash, isInside, moveTree, sameAcl, sameData, withParents } from "@vivarium/tree-sync";
+import {
+  type Entry,
+  hasMaskedHash,
+  isInside,
+  moveTree,
+  preserveRoot,
+  sameAcl,
+  sameData,
+  withParents,
+} from "@vivarium/tree-sync";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { clientStore, maxSequenceSteps } from "../tree-sync/client-store.ts";
 import { readLifetimes, type ServerFiles, serverFileFlags } from "../tree-sync/lifetimes.ts";
 import { type Location, openLocation } from "../tree-sync/location.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import {
-  type ArgumentType,
-  booleanFlag,
-  ignoredFlag,
-  integer,
-  noPreserveRoot,
-  path,
-  required,
-  valueFlag,
-} from "./parameters.ts";
+import { type ArgumentType, booleanFlag, ignoredFlag, integer, path, required, valueFlag } from "./parameters.ts";
 
 /** A node path, a URL of another ensemble, or a file. `Location` describes the syntax. */
 const location: ArgumentType<string> = { label: "location", completes: "node", read: (arg) => arg };
@@ -70,18 +70,19 @@ const cp = command({
     asynchronous: ignoredFlag,
     verbose: ignoredFlag,
     maxItems: valueFlag("", integer("nodes", 0), "Copy at most this many descendants; 0 means no limit"),
+    noPreserveRoot: booleanFlag("", "Allow overwriting nodes if the source or the destination is /"),
   },
   switches: ["recursive", "overwrite", "asynchronous", "verbose", "maxItems"],
   example: "cp -R /app zk://other:2181/app",
   writes: true,
-  async *run({ src, dst, recursive, overwrite, maxItems = 0, maxSequenceSteps, ...files }, shell) {
+  async *run({ src, dst, recursive, overwrite, maxItems = 0, maxSequenceSteps, noPreserveRoot, ...files }, shell) {
     const startedMs = performance.now();
     const changes = await withLocations(shell, [src, dst], async (from, to) => {
       if (recursive) await rejectNested(from, to);
       const all = await readSource(from, recursive, files);
       const entries = maxItems === 0 ? all : new Map([...all].slice(0, maxItems + 1));
       const existing = overwrite ? "overwrite" : "refuse";
-      return to.write(entries, { existing, maxSequenceSteps });
+      return to.write(entries, { existing, maxSequenceSteps, noPreserveRoot, source: from.path });
     });
     yield copySummary(changes, startedMs, "Copying");
   },
@@ -104,7 +105,7 @@ const mirror = command({
     async: ignoredFlag,
     verbose: ignoredFlag,
     skipPrompt: booleanFlag("", "Do not ask for confirmation"),
-    noPreserveRoot,
+    noPreserveRoot: booleanFlag("", "Allow / as the source or the destination"),
   },
   switches: ["async", "verbose", "skipPrompt"],
   example: "mirror /app zk://other:2181/app",
@@ -116,7 +117,9 @@ const mirror = command({
     const changes = await withLocations(shell, [src, dst], async (from, to) => {
       await rejectNested(from, to);
       await rejectNested(to, from);
-      return to.write(await readSource(from, true, files), { existing: "prune", maxSequenceSteps, noPreserveRoot });
+      preserveRoot(from.path, { noPreserveRoot }, "source");
+      const entries = await readSource(from, true, files);
+      return to.write(entries, { existing: "prune", maxSequenceSteps, noPreserveRoot, source: from.path });
     });
     yield copySummary(changes, startedMs, "Mirroring");
   },

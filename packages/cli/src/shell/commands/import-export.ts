@@ -9,6 +9,7 @@ import {
   isYaml,
   overwrites,
   planChanges,
+  preserveRoot,
   readTree,
   type Source,
   writeEntries,
@@ -22,7 +23,7 @@ import type { RestoreSource } from "../tree-sync/same-ensemble.ts";
 import { saveFile } from "../tree-sync/save-file.ts";
 import { showChange, showPlan } from "../tree-sync/show-change.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { booleanFlag, file, noPreserveRoot, oneOf, optional, path, required, valueFlag } from "./parameters.ts";
+import { booleanFlag, file, oneOf, optional, path, required, valueFlag } from "./parameters.ts";
 
 const exportTree = command({
   name: "export",
@@ -87,12 +88,14 @@ async function planOf(
 ): Promise<Change[]> {
   if (prune && under === undefined)
     throw new ShellUsageError("--prune deletes nodes, so it needs an explicit destination. Add --under PATH.");
+  // A restore of the root also brings back the deleted nodes of every application, even if it overwrites none.
+  if (source !== undefined) preserveRoot(shell.resolve(under), { noPreserveRoot }, "overwrite");
   await source?.checkEnsemble?.(shell);
   const desired = source ?? (await readSource(file));
   const { ancestors } = desired;
   const live = await collectTree(clientStore(shell.connection, shell), shell.resolve(under), { ancestors });
   const changes = planChanges(desired, live, { prune, noPreserveRoot });
-  checkChanges(changes, live);
+  checkChanges(changes, live, { noPreserveRoot });
   return changes;
 }
 
@@ -105,7 +108,7 @@ const plan = (source?: RestoreSource) =>
     flags: {
       under,
       prune,
-      noPreserveRoot: booleanFlag("", "Ignored, because a plan deletes nothing"),
+      noPreserveRoot: booleanFlag("", "Ignored, because a plan changes nothing"),
       exitCode: booleanFlag("", "Exit with code 1 if there are changes"),
     },
     example: "plan app.yaml --under /app",
@@ -130,7 +133,12 @@ const apply = (source?: RestoreSource) =>
     topic: "trees",
     description: "Updates a subtree to match a file. Shows the changes and asks for confirmation first.",
     args: { file: required(file) },
-    flags: { under, prune, noPreserveRoot, maxSequenceSteps },
+    flags: {
+      under,
+      prune,
+      noPreserveRoot: booleanFlag("", "Allow overwriting and deleting nodes if the target is /"),
+      maxSequenceSteps,
+    },
     example: "apply app.yaml --under /app",
     writes: true,
     async confirmationPrompt(input, shell) {
@@ -161,17 +169,19 @@ const importTree = command({
       "How to handle existing nodes that differ from the file (default fail)",
     ),
     dryRun: booleanFlag("n", "Show the changes without making them"),
+    noPreserveRoot: booleanFlag("", "Allow overwriting nodes if the target is /"),
     maxSequenceSteps,
   },
   example: "import app.yaml --under /copy --conflict skip",
   writes: true,
-  async *run({ file, under, conflict = "fail", dryRun, maxSequenceSteps }, shell) {
+  async *run({ file, under, conflict = "fail", dryRun, noPreserveRoot, maxSequenceSteps }, shell) {
     const source = await readSource(file);
     const store = clientStore(shell.connection, shell);
     const live = await collectTree(store, shell.resolve(under));
     const all = planChanges(source, live, { prune: false });
     const changes = conflict === "skip" ? all.filter((change) => !overwrites(change)) : all;
-    checkChanges(changes, live);
+    const mayOverwrite = conflict === "overwrite" && !dryRun;
+    checkChanges(changes, live, { noPreserveRoot: noPreserveRoot || !mayOverwrite });
     const differing = all.filter(overwrites);
     if (conflict === "fail" && differing.length > 0) {
       for (const change of differing) yield showChange(change);

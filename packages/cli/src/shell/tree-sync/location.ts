@@ -11,11 +11,14 @@ import {
   exportedEntry,
   isInside,
   isYaml,
+  overwrites,
   parseTreeFile,
   planChanges,
   preserveRoot,
   type RootOptions,
   relativePath,
+  sameAcl,
+  sameData,
   writeEntries,
 } from "@vivarium/tree-sync";
 import type { Shell } from "../commands/command.ts";
@@ -33,6 +36,8 @@ import { saveFile } from "./save-file.ts";
 export interface Location {
   /** The name to show in messages. */
   readonly name: string;
+  /** The node path as the operator gave it, for `preserveRoot`. Undefined if the URL of a file has none. */
+  readonly path?: string | undefined;
   /** Undefined for a file. Its paths include any chroot. */
   readonly node?: {
     readonly servers: readonly string[];
@@ -51,6 +56,8 @@ interface WriteOptions extends RootOptions {
   /** What to do if the location exists. "prune" also deletes the nodes that are not in the source. */
   readonly existing: "refuse" | "overwrite" | "prune";
   readonly maxSequenceSteps?: number | undefined;
+  /** The {@link Location.path} of the source. */
+  readonly source: string | undefined;
 }
 
 const alreadyExists = (name: string) => new ShellUsageError(`Node already exists: ${name}. Use -o to overwrite it.`);
@@ -72,7 +79,8 @@ export async function openLocation(arg: string, shell: Shell): Promise<Location>
   // On Windows, the URL of C:/app.txt is file:///C:/app.txt.
   if (scheme === "file") return dataFile(process.platform === "win32" ? rest.replace(/^\/(?=[A-Za-z]:\/)/, "") : rest);
   const root = urlPath(rest.slice(slash));
-  if (scheme === "json") return treeFile(rest.slice(0, slash).replaceAll("!", "/"), root === "/" ? "" : root);
+  if (scheme === "json")
+    return treeFile(rest.slice(0, slash).replaceAll("!", "/"), slash < rest.length ? root : undefined);
   if (scheme !== "zk" && scheme !== "zks")
     throw new ShellUsageError(`Unsupported scheme in ${arg}: expected zk://, zks:// (TLS), json:// or file://.`);
   const [, authScheme, auth = "", hosts = ""] = /^(?:(\w+):(.*)@)?(.*)$/s.exec(rest.slice(0, slash)) ?? [];
@@ -102,6 +110,7 @@ function nodeLocation({ zk, hosts, root }: Ensemble & { root: string }, context:
   const store = clientStore({ zk, hosts }, context);
   return {
     name: root,
+    path: root,
     node: {
       servers: hosts.replace(/\/.*/s, "").split(","),
       root: absolutePath(zk.chrootPath, root === "/" ? "" : root),
@@ -122,13 +131,14 @@ function nodeLocation({ zk, hosts, root }: Ensemble & { root: string }, context:
       if (skipped.has(root)) throw new ShellUsageError(`${root} is ${skipped.get(root)}. Use get to read its data.`);
       return entries;
     },
-    async write(entries, { existing, maxSequenceSteps, noPreserveRoot }) {
+    async write(entries, { existing, maxSequenceSteps, noPreserveRoot, source }) {
       const hasChildren = [...entries.keys()].some((key) => key !== "");
       const recursive = existing === "prune" || (existing === "overwrite" && hasChildren);
       const live = await collectTree(store, root, { recursive });
       if (existing === "refuse" && live.entries.size > 0) throw alreadyExists(this.name);
       const changes = planChanges({ entries }, live, { prune: existing === "prune", noPreserveRoot });
-      checkChanges(changes, live);
+      checkChanges(changes, live, { noPreserveRoot });
+      if (changes.some(overwrites)) preserveRoot(source, { noPreserveRoot }, "source");
       const advice =
         existing === "refuse" ? "Run the command again with -o to apply the remaining changes." : undefined;
       await applyChanges(store, changes, { maxSequenceSteps, advice });
@@ -146,7 +156,7 @@ function dataFile(file: string): Location {
       const data = await readFileIfExists(file);
       return new Map(data === undefined ? [] : [["", { data }]]);
     },
-    async write(desired, { existing }) {
+    async write(desired, { existing, noPreserveRoot, source }) {
       const entry = desired.get("");
       if (entry === undefined || desired.size > 1) {
         throw new ShellUsageError(
@@ -154,6 +164,7 @@ function dataFile(file: string): Location {
         );
       }
       if (existing === "refuse" && (await this.read(false)).size > 0) throw alreadyExists(file);
+      if (existing !== "refuse") preserveRoot(source, { noPreserveRoot }, "source");
       await saveFile(file, entry.data ?? "");
       return 1;
     },
@@ -168,35 +179,39 @@ export async function readTreeFile(file: string): Promise<Map<string, Entry> | u
 }
 
 /**
- * The subtree at `root` in a JSON or YAML tree file; "" selects the entire file. Writes preserve the other entries. As in
+ * The subtree at `subtree` in a JSON or YAML tree file, or the entire file. Writes preserve the other entries. As in
  * zk-shell, they replace existing entries even without -o.
  */
-function treeFile(file: string, root: string): Location {
+function treeFile(file: string, subtree: string | undefined): Location {
+  const root = subtree === undefined || subtree === "/" ? "" : subtree;
   return {
     name: file,
+    path: subtree,
     async read(recursive) {
       const all = [...((await readTreeFile(file)) ?? [])];
       const selected = all.filter(([path]) => (recursive ? isInside(path, root) : path === root));
       return new Map(selected.map(([path, entry]) => [path.slice(root.length), entry]));
     },
-    async write(desired, { existing, noPreserveRoot }) {
+    async write(desired, { existing, noPreserveRoot, source }) {
       if (existing === "prune") preserveRoot(root || "/", { noPreserveRoot });
       const before = (await readTreeFile(file)) ?? new Map<string, Entry>();
       const creates = [...desired].map(([path, after]) => ({ what: "create", path: path || "/", after }) as const);
-      checkChanges(creates, { skipped: new Map() });
+      checkChanges(creates, { root: root || "/", skipped: new Map() });
       const after = new Map([...before].filter(([path]) => existing !== "prune" || !isInside(path, root)));
       for (const [key, entry] of desired) {
         const path = `${root}${key}`;
         const { data = null, acl, lifetime, sequence } = before.get(path) ?? {};
-        after.set(
-          path,
-          exportedEntry({
-            data: entry.omitsData ? data : entry.data,
-            acl: entry.acl ?? acl,
-            lifetime: entry.lifetime ?? lifetime,
-            sequence: entry.sequence ?? sequence,
-          }),
-        );
+        const merged = {
+          data: entry.omitsData ? data : entry.data,
+          acl: entry.acl ?? acl,
+          lifetime: entry.lifetime ?? lifetime,
+          sequence: entry.sequence ?? sequence,
+        };
+        if (before.has(path) && !(sameData(data, merged.data) && sameAcl(acl, merged.acl))) {
+          preserveRoot(subtree, { noPreserveRoot }, "overwrite");
+          preserveRoot(source, { noPreserveRoot }, "source");
+        }
+        after.set(path, exportedEntry(merged));
       }
       const chunks: string[] = [];
       for await (const chunk of writeEntries(after, isYaml(file))) chunks.push(chunk);
