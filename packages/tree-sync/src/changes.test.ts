@@ -11,6 +11,7 @@ interface Case {
   readonly liveAncestors?: Tree;
   readonly more?: Partial<LiveTree>;
   readonly prune?: boolean;
+  readonly noPreserveRoot?: boolean;
 }
 
 function liveEntries(tree: Tree): Map<string, LiveEntry> {
@@ -26,7 +27,7 @@ function liveEntries(tree: Tree): Map<string, LiveEntry> {
   );
 }
 
-function plan({ source, ancestors, live = {}, liveAncestors = {}, more, prune = false }: Case) {
+function plan({ source, ancestors, live = {}, liveAncestors = {}, more, prune = false, noPreserveRoot }: Case) {
   const tree: LiveTree = {
     root: "/top/app",
     entries: liveEntries(live),
@@ -37,7 +38,7 @@ function plan({ source, ancestors, live = {}, liveAncestors = {}, more, prune = 
     ...more,
   };
   const changes = planChanges(sourceOf(source, ancestors), tree, { prune });
-  checkChanges(changes, tree);
+  checkChanges(changes, tree, { noPreserveRoot });
   return changes;
 }
 
@@ -147,7 +148,11 @@ const PLANS: [title: string, input: Case, expected: string[]][] = [
     { ...unchanged, ancestors: { "/top": { acl: ["ip:1.1.1.1:c"] } } },
     [],
   ],
-  ["the data of / can be set", { source: { "/": "x" }, live: root, more: { root: "/" } }, ["set /"]],
+  [
+    "the data of / can be set",
+    { source: { "/": "x" }, live: root, more: { root: "/" }, noPreserveRoot: true },
+    ["set /"],
+  ],
   [
     "/zookeeper is an ordinary node in a chroot",
     { source: { "/": "x" }, live: root, more: { root: "/zookeeper", hasChroot: true } },
@@ -189,6 +194,7 @@ const REFUSALS: [title: string, input: Case, message: RegExp][] = [
     },
     /\/top\/app\/a\/b is not readable with your permissions, so it cannot be replaced or removed.$/,
   ],
+  ["overwriting from the root", { source: { "/": "x" }, live: root, more: { root: "/" } }, /--no-preserve-root/],
   ["creating a node with a masked hash", { source: { "/": { acl: MASKED } } }, /masked password hash/],
   [
     "taking two masked hashes for equal",
