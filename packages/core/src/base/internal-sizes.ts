@@ -30,7 +30,7 @@ export interface InternalSizes {
   readonly childrenPageBytes: number;
   /** The size of the large writes in flight at which further ones wait. A small memory budget lowers it. */
   readonly heavyWriteWindowBytes: number;
-  /** How many operations of one transaction a server prepares or applies between two checks for a due heartbeat. */
+  /** The units of work in one step, such as the operations of a multi, between two checks for a due heartbeat. */
   readonly whileBusyCount: number;
   /** The most paths of a closeSession transaction that are decoded in advance. A longer list is decoded as it is used. */
   readonly decodedPathCount: number;

@@ -27,7 +27,7 @@ export function quotaStatsPath(path: string): string {
  * The maximum number of bytes of a quota node's data that are parsed. Valid data needs about half of this. Without the
  * limit, a client could store a large value that would be parsed again on every change in the subtree.
  */
-const MAX_TRACK_BYTES = 256;
+export const MAX_TRACK_BYTES = 256;
 
 export class StatsTrack {
   readonly #values = new Map<string, number>();

@@ -1,8 +1,6 @@
 import type { Id } from "@vivarium/core/protocol";
-import ipaddr from "ipaddr.js";
 import type { AuthContext, AuthProvider } from "../tree/index.ts";
-
-type IpAddress = ipaddr.IPv4 | ipaddr.IPv6;
+import { IpNetwork } from "./ip-network.ts";
 
 /**
  * The "ip" scheme: a connection's ID is its remote address. In an ACL the ID is an address or a network, such as
@@ -15,19 +13,23 @@ export class IpProvider implements AuthProvider {
   readonly scheme = "ip";
   readonly isAuthenticated = false;
 
+  readonly #network = new IpNetwork();
+  /** The address that was matched last. The entries of an ACL are all compared with the same one. */
+  readonly #client = new IpNetwork();
+  #clientId = "";
+
   authenticate(_auth: Uint8Array, context: AuthContext): Id[] {
     return [ipId(context.remoteAddress)];
   }
 
   isValid(expression: string): boolean {
-    return parseNetwork(expression) !== undefined;
+    return this.#network.parse(expression);
   }
 
   matches(id: string, expression: string): boolean {
-    const network = parseNetwork(expression);
-    const address = parseAddress(id);
-    if (network === undefined || address?.kind() !== network.address.kind()) return false;
-    return address.match(network.address, network.bits);
+    if (id !== this.#clientId) this.#client.parseAddress(id);
+    this.#clientId = id;
+    return this.#network.parse(expression) && this.#network.contains(this.#client);
   }
 
   userName(id: string): string {
@@ -42,35 +44,7 @@ export class IpProvider implements AuthProvider {
 export function ipId(remoteAddress: string): Id {
   const withoutZone = remoteAddress.replace(/%.*$/, "");
   const address = withoutZone.replace(/^::ffff:(?=\d+\.)/i, "");
-  return { scheme: "ip", id: address.includes(":") ? (parseAddress(address)?.toNormalizedString() ?? "") : address };
-}
-
-function parseNetwork(expression: string): { readonly address: IpAddress; readonly bits: number } | undefined {
-  const [, text = "", prefix] = /^([^/]*)(?:\/(\d{1,9}))?$/.exec(expression) ?? [];
-  const address = parseAddress(text);
-  if (address === undefined) return undefined;
-  const maxBits = address.kind() === "ipv4" ? 32 : 128;
-  const bits = Number(prefix ?? maxBits);
-  return bits <= maxBits ? { address, bits } : undefined;
-}
-
-/** Four decimal parts. As in Apache, a leading zero does not mean octal. */
-const IPV4 = /^\d{1,9}(?:\.\d{1,9}){3}$/;
-/** One to eight groups of at most four digits, without a zone or an embedded IPv4 address. */
-const IPV6_GROUPS = /^[0-9a-f]{1,4}(?::[0-9a-f]{1,4}){0,7}$/i;
-
-/**
- * Parses an IP address in one of the notations that Apache accepts. ipaddr.js alone would also accept forms such as
- * "127.1" and "0x7f.0.0.1".
- */
-function parseAddress(text: string): IpAddress | undefined {
-  if (IPV4.test(text)) {
-    const octets = text.split(".").map(Number);
-    return octets.every((octet) => octet <= 255) ? new ipaddr.IPv4(octets) : undefined;
-  }
-  const halves = text.split("::").filter((half) => half !== "");
-  // "::" must stand for at least one group.
-  const maxGroups = text.includes("::") ? 7 : 8;
-  const isPlain = halves.every((half) => IPV6_GROUPS.test(half)) && halves.join(":").split(":").length <= maxGroups;
-  return isPlain && ipaddr.IPv6.isValid(text) ? ipaddr.IPv6.parse(text) : undefined;
+  if (!address.includes(":")) return { scheme: "ip", id: address };
+  const parsed = new IpNetwork();
+  return { scheme: "ip", id: parsed.parseAddress(address) ? parsed.formatIpv6() : "" };
 }

@@ -1,9 +1,9 @@
-/** Large transactions. The server checks for a due heartbeat after every second operation here, so 20 znodes are many. */
+/** Long steps. The server checks for a due heartbeat after every second unit of work here, so 20 znodes are many. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setInternalSizes } from "@vivarium/core/base";
 import { Reader } from "@vivarium/core/jute";
-import { CreateMode, OpCode, zxidEpoch } from "@vivarium/core/protocol";
+import { CreateMode, OpCode, READ_ACL_UNSAFE, zxidEpoch } from "@vivarium/core/protocol";
 import {
   closeSession,
   create,
@@ -14,6 +14,7 @@ import {
   ping,
   type RawClient,
   type Request,
+  setACL,
   sync,
 } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
@@ -299,7 +300,7 @@ for (const { name, prefix, ephemerals, request } of TRANSACTIONS) {
       };
       const xid = writer.send(request);
       await until(target, () => writer.replyTo(xid) !== undefined);
-      assert.deepEqual([...heartbeats.values()], Array(receivers).fill(NODES / 2 - 1));
+      assert.deepEqual([...heartbeats.values()], Array(receivers).fill(NODES - 1));
       await target.end();
     });
   }
@@ -322,6 +323,60 @@ for (const { name, prefix, ephemerals, request } of TRANSACTIONS) {
     await until(target, () => writer.replyTo(xid) !== undefined);
     assert.equal(receivers.size, 2);
     await target.end();
+  });
+}
+
+/** Returns a client, and a read for which the member checks twenty ACLs. Each check takes `msPerNode`. */
+async function slowReader(target: MemberTarget, msPerNode: number): Promise<{ client: RawClient; read(): void }> {
+  const client = await writerOf(target, NODES);
+  const { acls } = target.tree();
+  client.sendBatch(...paths("e").map((path) => setACL(path, READ_ACL_UNSAFE)));
+  await until(target, () => client.replies.length === 2 * NODES + 1);
+  await target.run(1000);
+  const get = acls.get.bind(acls);
+  acls.get = (id) => {
+    target.compute(msPerNode);
+    return get(id);
+  };
+  const request = multi(...paths("e").map((path) => ({ type: OpCode.getData, path, watch: false })));
+  return { client, read: () => client.send({ ...request, type: OpCode.multiRead }) };
+}
+
+for (const { role, pick, receivers, options } of HEARTBEAT_SENDERS) {
+  for (const [msPerNode, length] of [
+    [MS_PER_NODE, "long"],
+    [1, "short"],
+  ] as const) {
+    test(`${role} sends ${length === "long" ? "" : "no "}heartbeats during a ${length} read`, async () => {
+      let onSend = (_to: number): void => {};
+      const target = await observedMember(pick, (to) => onSend(to), options);
+      const { client, read } = await slowReader(target, msPerNode);
+      const { stats } = target.member.peer.status();
+      const before = { received: stats.received, sent: stats.sent };
+      const heartbeats = new Map<number, number>();
+      onSend = (to) => {
+        if (stats.received > before.received && stats.sent === before.sent)
+          heartbeats.set(to, (heartbeats.get(to) ?? 0) + 1);
+      };
+      read();
+      await until(target, () => client.replies.length === 2 * NODES + 2);
+      assert.deepEqual([...heartbeats.values()], length === "long" ? Array(receivers).fill(NODES / 2 - 1) : []);
+      await target.end();
+    });
+  }
+}
+
+for (const { role, pick } of HEARTBEAT_SENDERS.slice(0, 2)) {
+  test(`long reads do not keep ${role} serving when it is partitioned`, async () => {
+    const target = await member(pick);
+    const { read } = await slowReader(target, 20);
+    target.ensemble.isolate(target.member);
+    for (let reads = 0; target.member.role !== null; reads++) {
+      assert.ok(reads < 20, "the member stops serving after syncLimit");
+      read();
+      await target.run(500);
+    }
+    await target.ensemble.end();
   });
 }
 

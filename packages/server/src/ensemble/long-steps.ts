@@ -1,6 +1,7 @@
 import type { Notification } from "@vivarium/core/protocol";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
+import type { StepKind } from "../tree/index.ts";
 
 /** The longest time between two heartbeats of a long step. The interval is an eighth of a tick if that is shorter. */
 const MAX_INTERVAL_MS = 250;
@@ -10,7 +11,7 @@ export interface LongStepsOptions {
   readonly config: Pick<ServerConfig, "tickTimeMs" | "fastFailover" | "sslQuorum" | "portUnification">;
   readonly syncTimeoutMs: number;
   /** Sends a heartbeat on each quorum connection. */
-  sendHeartbeat(): void;
+  sendHeartbeat(kind: StepKind): void;
   /** Sends an election notification to this server's learners, which may be waiting for it. */
   notifyPeers(): void;
 }
@@ -52,16 +53,18 @@ export class LongSteps {
   }
 
   /** Call this regularly from within a step that may be long. */
-  whileBusy(): void {
+  whileBusy(kind: StepKind): void {
     const { clock, config, sendHeartbeat, notifyPeers } = this.#options;
     const nowMs = clock.monotonicMs();
     if (this.#stepStartMs === null) {
       this.#stepStartMs = nowMs;
       clock.defer(() => this.#onStepEnded());
     }
+    // Reads of some thousand children are common, and most of them are short.
+    if (kind === "read" && this.#stepStartMs + this.#intervalMs > nowMs) return;
     if (nowMs - this.#heartbeatMs < this.#intervalMs) return;
     this.#heartbeatMs = nowMs;
-    sendHeartbeat();
+    sendHeartbeat(kind);
     if (!config.fastFailover || nowMs - this.#stepStartMs < this.#intervalMs) return;
     this.#isAnnounced = true;
     this.#withdrawal?.cancel();

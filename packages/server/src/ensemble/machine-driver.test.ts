@@ -41,7 +41,7 @@ test("input that arrives during a long step between the timer and the tick is pr
   const driver = new MachineDriver<string, string>({ machine, clock, tick: "tick", perform });
   driver.input("start");
   clock.setTimer(10, () => {
-    driver.interrupt("heartbeat");
+    driver.interrupt("heartbeat", "transaction");
     clock.defer(() => driver.input("packet"));
   });
   await clock.run(100);
@@ -80,11 +80,11 @@ test("an interrupt overtakes queued inputs and waiting outputs, and a stopped dr
       outputs.push(output);
       if (output !== "long") return;
       driver.input("queued");
-      driver.interrupt("heartbeat");
+      driver.interrupt("heartbeat", "transaction");
     },
   });
   driver.input("long,waiting");
   driver.stop();
-  driver.interrupt("late");
+  driver.interrupt("late", "transaction");
   assert.deepEqual(outputs, ["long", "heartbeat", "waiting", "queued"]);
 });

@@ -1,6 +1,7 @@
 import { Fifo, InvariantError } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import type { Clock, Timer } from "@vivarium/core/runtime";
+import type { StepKind } from "../tree/index.ts";
 
 /** A state machine without I/O: it takes an input and the current time, and returns its outputs as data. */
 export interface Machine<Input, Output> {
@@ -35,7 +36,7 @@ export class MachineDriver<Input, Output> {
   readonly #priorityInputs = new Fifo<Input>();
   #isRunning = false;
   #isStopped = false;
-  /** True if `interrupt` was called since the timer last fired. */
+  /** True if `interrupt` was called from a transaction since the timer last fired. */
   #wasInterrupted = false;
   #timer: Timer | null = null;
   #timerMs = Number.POSITIVE_INFINITY;
@@ -85,8 +86,8 @@ export class MachineDriver<Input, Output> {
    * Its outputs overtake those that wait. Use it only for an input that needs no earlier tick and whose outputs
    * are valid in any order, such as a heartbeat.
    */
-  interrupt(input: Input): void {
-    this.#wasInterrupted = true;
+  interrupt(input: Input, kind: StepKind): void {
+    if (kind === "transaction") this.#wasInterrupted = true;
     if (!this.#isStopped) this.#step(input);
   }
 

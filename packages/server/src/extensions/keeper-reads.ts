@@ -118,8 +118,9 @@ export class KeeperReads {
   }
 
   #setWatches({ caller: { watcher }, request, watched }: Execution): void {
-    const { watches } = this.#options.tree;
+    const { watches, readWork } = this.#options.tree;
     for (const { type, pathStart, pathEnd } of watched) {
+      readWork.addText(pathEnd - pathStart);
       const path = utf8Read(request, pathStart, pathEnd);
       if (type === OpCode.exists || type === OpCode.getData) watches.addData(path, watcher);
       else watches.addChild(path, watcher);
@@ -129,6 +130,7 @@ export class KeeperReads {
   #execute(read: Read, execution: Execution): number {
     const { type, pathStart, pathEnd } = read;
     const { request } = execution;
+    this.#options.tree.readWork.addText(pathEnd - pathStart);
     if (read.filter > ListFilter.ephemeral) return ErrorCode.BADARGUMENTS;
     if (type === OpCode.exists && request.subarray(pathStart, pathEnd).includes(0)) return ErrorCode.BADARGUMENTS;
     const node = this.#nodes.find(request, pathStart, pathEnd);
@@ -164,7 +166,7 @@ export class KeeperReads {
       const bytes = 4 * nodes.numChildren(node) + nodes.childNameBytes(node);
       this.#checkNameBytes(bytes);
       if (hasVectors) checkFits(execution, bytes);
-      writeChildren(writer, nodes, node);
+      writeChildren(writer, this.#options.tree, node);
       if (read.type !== OpCode.getChildren) writeStat(writer, nodes, node);
       if (hasVectors) this.#writeVectors(read, [], writer);
       return ErrorCode.OK;

@@ -45,6 +45,7 @@ export class ListAccess {
 
   readonly #childAclGrants = (child: NodeId): boolean => {
     this.#spend(1);
+    this.#tree.readWork.add();
     const aclId = this.#tree.nodes.aclId(child);
     if (aclId === OPEN_ACL_ID) return true;
     this.#verdictByAclId ??= new Map();
@@ -52,7 +53,7 @@ export class ListAccess {
     if (verdict === undefined) {
       const acl = this.#tree.acls.get(aclId);
       this.#spend(ACL_ENTRY_COST * acl.length);
-      verdict = this.#auth.checkACL(acl, Perms.READ, this.#authInfo);
+      verdict = this.#auth.checkACL(acl, Perms.READ, this.#authInfo, this.#tree.readWork);
       this.#verdictByAclId.set(aclId, verdict);
     }
     return verdict;

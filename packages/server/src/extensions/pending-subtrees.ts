@@ -43,8 +43,8 @@ export class PendingSubtrees {
   list(root: ChangeRecord, limits: SubtreeLimits): string[] | number {
     const nodes = [root];
     let pathLength = root.path.length;
-    for (const [index, node] of nodes.entries()) {
-      this.#context.tree.whileBusy(index);
+    for (const node of nodes) {
+      this.#context.tree.txnWork.add();
       if (!limits.mayDelete(node)) return ErrorCode.NOAUTH;
       if (node.numChildren === 0) continue;
       if (nodes.length + node.numChildren > limits.maxNodes) return ErrorCode.NOTEMPTY;
@@ -65,7 +65,7 @@ export class PendingSubtrees {
     const listed = new PathMap<true>(tree.hashSeed);
     let pathLength = 0;
     for (const path of this.#candidates(parent.path)) {
-      tree.whileBusy(children.length);
+      tree.txnWork.addText(path.length);
       // `find` excludes pending deletes and the ephemeral nodes of closing sessions.
       const child = listed.get(path) === undefined ? records.find(path) : undefined;
       if (child === undefined) {

@@ -163,7 +163,7 @@ class PageScan {
     let isReadable = this.#isReadable.get(acl);
     if (isReadable === undefined) {
       this.#weight += acl.length * ACL_ENTRY_WEIGHT;
-      isReadable = this.#options.auth.checkACL(acl, Perms.READ, this.#authInfo);
+      isReadable = this.#options.auth.checkACL(acl, Perms.READ, this.#authInfo, this.#options.tree.readWork);
       this.#isReadable.set(acl, isReadable);
     }
     return isReadable;

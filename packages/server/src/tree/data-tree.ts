@@ -1,4 +1,4 @@
-import { internalSizes, invariant } from "@vivarium/core/base";
+import { invariant } from "@vivarium/core/base";
 import { Reader, utf8Length, utf8Write, Writer } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
@@ -36,9 +36,11 @@ import { SnapshotWalk } from "./snapshot/snapshot-walk.ts";
 import type { HighCounters } from "./store/high-counters.ts";
 import { NONE, type NodeStore, ROOT } from "./store/node-store.ts";
 import type { OwnedNodes } from "./store/owned-nodes.ts";
+import { PathCursor } from "./store/path-cursor.ts";
 import { type OnRoles, type TxnResult, Znodes } from "./store/znodes.ts";
 import type { ChangeRecorder } from "./watches/change-recorder.ts";
 import type { WatchTable } from "./watches/watch-table.ts";
+import { type StepKind, WorkMeter } from "./work-meter.ts";
 
 export type { TxnResult } from "./store/znodes.ts";
 
@@ -56,10 +58,10 @@ export interface DataTreeOptions extends OwnerRules {
   acceptedDigest?: ZxidDigest | undefined;
   onRoles?: OnRoles | undefined;
   /**
-   * Called periodically while a large transaction is prepared or applied. It runs in the middle of that transaction, so it
+   * Called periodically during a long step, such as a large transaction or read. It runs in the middle of that step, so it
    * must not use the tree, nor call anything that does.
    */
-  whileBusy?: (() => void) | undefined;
+  whileBusy?: ((kind: StepKind) => void) | undefined;
   /**
    * Records the tree's largest size. Pass the same object to a tree that replaces this one, so that the peak carries
    * over. Default: a new object.
@@ -94,6 +96,8 @@ export class DataTree {
   readonly quotas: QuotaStats;
   readonly highCounters: HighCounters;
   readonly digests: DigestHistory;
+  readonly txnWork: WorkMeter;
+  readonly readWork: WorkMeter;
   readonly exactness = new Exactness();
   readonly digestEnabled: boolean;
   readonly hashSeed: number | undefined;
@@ -110,13 +114,14 @@ export class DataTree {
   #isExactPending = false;
   readonly #znodes: Znodes;
   readonly #peakSize: { bytes: number };
-  readonly #whileBusy: DataTreeOptions["whileBusy"];
   readonly #onApplied: DataTreeOptions["onApplied"];
 
   constructor(options: DataTreeOptions) {
     const { extendedTypes, emulate353Ttl, digest, crc32, hashSeed, indexesChildren, onDigestMismatch } = options;
     const rules = { extendedTypes, emulate353Ttl };
-    const znodes = new Znodes({ rules, digest, crc32, hashSeed, indexesChildren }, options.onRoles);
+    this.txnWork = new WorkMeter(() => options.whileBusy?.("transaction"));
+    this.readWork = new WorkMeter(() => options.whileBusy?.("read"));
+    const znodes = new Znodes({ rules, digest, crc32, hashSeed, indexesChildren }, this.txnWork, options.onRoles);
     this.#znodes = znodes;
     this.nodes = znodes.nodes;
     this.acls = znodes.acls;
@@ -131,7 +136,6 @@ export class DataTree {
     this.digests = new DigestHistory(this.nodes, onMismatch, options.acceptedDigest);
     this.#onApplied = options.onApplied;
     this.#peakSize = options.peakSize ?? { bytes: 0 };
-    this.#whileBusy = options.whileBusy;
     this.digestEnabled = digest;
     this.hashSeed = hashSeed;
     for (const path of ["", PROC_PATH, QUOTA_PATH]) this.#addInitial(path, OPEN_ACL_ID, ZERO_STAT);
@@ -146,14 +150,6 @@ export class DataTree {
   /** The number of znodes. */
   get nodeCount(): number {
     return this.nodes.size;
-  }
-
-  /**
-   * Call this in each iteration of a loop whose length a client controls, so that a long step sends quorum heartbeats.
-   * @param count the number of iterations so far
-   */
-  whileBusy(count: number): void {
-    if (count > 0 && count % internalSizes.whileBusyCount === 0) this.#whileBusy?.();
   }
 
   /** The roles that apply in addition to the ACLs; null if the tree has none. */
@@ -204,8 +200,23 @@ export class DataTree {
    */
   *copyEphemerals(sessionId: bigint): Generator<string, void, void> {
     const copy = new Writer(this.owned.ephemeralPathBytes(sessionId));
-    for (const id of this.owned.ephemerals(sessionId)) copy.ustring(this.nodes.path(id));
+    this.writeEphemerals(sessionId, EMPTY, copy);
     for (const reader = new Reader(copy.written()); reader.remaining > 0; ) yield reader.ustring();
+  }
+
+  /** Appends the paths of a session's nodes that start with the encoded `prefix`, as jute strings. Returns their number. */
+  writeEphemerals(sessionId: bigint, prefix: Uint8Array, writer: Writer): number {
+    const ephemerals = this.owned.ephemerals(sessionId);
+    const path = new PathCursor(this.nodes);
+    let count = 0;
+    for (let node = ephemerals.first; node !== NONE; node = ephemerals.next(node)) {
+      path.moveTo(node);
+      this.readWork.addText(path.length);
+      if (!path.startsWith(prefix)) continue;
+      path.write(writer);
+      count++;
+    }
+    return count;
   }
 
   /** Paths that the reaper may delete now. */
@@ -218,6 +229,7 @@ export class DataTree {
   /** @param hints values that were computed when this server prepared the transaction */
   apply(txn: Txn, hints?: Hints): TxnResult {
     const { header } = txn;
+    this.txnWork.reset();
     // The peak must be recorded only before the tree can shrink.
     if (txn.body.type !== OpCode.create && txn.body.type !== OpCode.create2) this.#peakSize.bytes = this.peakSizeBytes;
     const result = this.#applyBody(txn.body, header, hints);
@@ -268,8 +280,8 @@ export class DataTree {
     const failedAt = txns.findIndex((txn) => txn.type === OpCode.error);
     let err: number = ErrorCode.OK;
     for (let i = 0; i < txns.length; i++) {
-      this.whileBusy(i);
       const body = txns[i] as TxnBody;
+      this.txnWork.addText("path" in body ? body.path.length : 0);
       const result =
         failedAt === -1 || body.type === OpCode.error
           ? this.#applyBody(body, header, hints?.[i])
@@ -288,9 +300,8 @@ export class DataTree {
    */
   #closeSession(paths: PathList, { clientId: sessionId, zxid }: TxnHeader): TxnResult {
     const owned = this.owned.ephemerals(sessionId);
-    let count = 0;
     for (const path of paths) {
-      this.whileBusy(count++);
+      this.txnWork.addText(path.length);
       // The paths are usually in the same order as `owned`, so its first node is a good guess.
       this.#znodes.delete(path, zxid, owned.first);
     }
@@ -298,7 +309,7 @@ export class DataTree {
     // Servers may delete these nodes in different orders.
     if (unlisted.length > 0) this.changeRecorder?.forgetThrough(zxid);
     for (const path of unlisted) {
-      this.whileBusy(count++);
+      this.txnWork.addText(path.length);
       this.#znodes.delete(path, zxid);
     }
     this.sessions.delete(sessionId);

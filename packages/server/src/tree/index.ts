@@ -48,4 +48,5 @@ export type { ChildKey } from "./store/sorted-children.ts";
 export type { ChangeRecorder } from "./watches/change-recorder.ts";
 export { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watches/watch-index.ts";
 export { WatchTable } from "./watches/watch-table.ts";
+export type { StepKind, WorkMeter } from "./work-meter.ts";
 export { writeResult } from "./write-result.ts";

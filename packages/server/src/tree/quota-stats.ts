@@ -1,6 +1,9 @@
+import { unreachable } from "@vivarium/core/base";
+import { copyBytes, utf8Read, utf8Write } from "@vivarium/core/jute";
 import {
   baseName,
   LIMITS_NODE,
+  MAX_TRACK_BYTES,
   parentPath,
   QUOTA_PATH,
   quotaLimitsPath,
@@ -9,9 +12,18 @@ import {
   StatsTrack,
 } from "@vivarium/core/protocol";
 import { heapOfSubtree } from "./heap-size.ts";
-import { SubtreeMap } from "./maps/subtree-map.ts";
+import { type Subtree, SubtreeMap } from "./maps/subtree-map.ts";
 import type { NodeChanges } from "./store/node-changes.ts";
-import { NONE, type NodeStore } from "./store/node-store.ts";
+import { NONE, type NodeId, type NodeStore } from "./store/node-store.ts";
+
+interface Quota {
+  /** Whether the server wrote the current data of the stats node. It then starts with `USAGE`, and needs no parsing. */
+  isNormalized: boolean;
+}
+
+const USAGE = /^count=(-?\d+),bytes=(-?\d+)(?==|$)/;
+/** Longer than any usage, whose numbers have at most 24 characters. */
+const MAX_USAGE_BYTES = 64;
 
 /**
  * Tracks which subtrees have a quota, and their current usage. A subtree's limits node registers the quota. Every
@@ -24,7 +36,7 @@ import { NONE, type NodeStore } from "./store/node-store.ts";
 export class QuotaStats {
   readonly #nodes: NodeStore;
   readonly #changes: NodeChanges;
-  readonly #prefixes: SubtreeMap<true>;
+  readonly #prefixes: SubtreeMap<Quota>;
   #heapBytes = 0;
 
   constructor(nodes: NodeStore, changes: NodeChanges, hashSeed?: number) {
@@ -43,21 +55,29 @@ export class QuotaStats {
 
   /** The deepest path at or above this one that has a quota. */
   prefixOf(path: string): string | undefined {
+    return this.#quotaOf(path)?.top;
+  }
+
+  #quotaOf(path: string): Subtree<Quota> | undefined {
     if (this.#prefixes.isEmpty) return undefined;
-    for (const { top } of this.#prefixes.candidates(path)) if (path.startsWith(top)) return top;
+    for (const quota of this.#prefixes.candidates(path)) if (path.startsWith(quota.top)) return quota;
     return undefined;
   }
 
   /** Yields every quota with its current usage. */
   *all(): Generator<{ path: string; limits: StatsTrack; stats: StatsTrack }, void, void> {
     for (const { top: path } of this.#prefixes) {
-      yield { path, limits: this.#track(quotaLimitsPath(path)), stats: this.#track(quotaStatsPath(path)) };
+      yield { path, limits: this.#trackAt(quotaLimitsPath(path)), stats: this.#trackAt(quotaStatsPath(path)) };
     }
   }
 
-  #track(path: string): StatsTrack {
-    const node = this.#nodes.findPath(path);
-    return StatsTrack.parse(node === NONE ? null : this.#nodes.data(node));
+  #trackAt(path: string): StatsTrack {
+    return this.trackOf(this.#nodes.findPath(path));
+  }
+
+  /** Parses a limits or stats node, which may be NONE. Its data can be a megabyte, of which only the start is copied. */
+  trackOf(node: NodeId): StatsTrack {
+    return StatsTrack.parse(node === NONE ? null : this.#nodes.data(node, MAX_TRACK_BYTES));
   }
 
   /** Call after a node is created. */
@@ -75,6 +95,11 @@ export class QuotaStats {
 
   /** Call after a node's data size changes by `byteDiff`. */
   resized(path: string, byteDiff: number): void {
+    if (this.#prefixes.isEmpty) return;
+    if (path.startsWith(QUOTA_PATH) && baseName(path) === STATS_NODE) {
+      const quota = this.#prefixes.get(limitedPath(path));
+      if (quota !== undefined) quota.isNormalized = false;
+    }
     this.#add(path, 0, byteDiff);
   }
 
@@ -99,7 +124,7 @@ export class QuotaStats {
 
   #register(path: string): void {
     if (path === "" || this.#prefixes.get(path)) return;
-    this.#prefixes.set(path, true);
+    this.#prefixes.set(path, { isNormalized: false });
     this.#heapBytes += heapOfSubtree(path);
   }
 
@@ -110,14 +135,31 @@ export class QuotaStats {
   }
 
   #add(path: string, countDiff: number, byteDiff: number): void {
-    const prefix = this.prefixOf(path);
-    if (prefix === undefined) return;
-    const node = this.#nodes.findPath(quotaStatsPath(prefix));
+    const quota = this.#quotaOf(path);
+    if (quota === undefined) return;
+    const node = this.#nodes.findPath(quotaStatsPath(quota.top));
     if (node === NONE) return;
-    const stats = StatsTrack.parse(this.#nodes.data(node));
+    if (quota.value.isNormalized && this.#replaceUsage(node, countDiff, byteDiff)) return;
+    const stats = this.trackOf(node);
     stats.count += countDiff;
     stats.bytes += byteDiff;
     this.#changes.replaceData(node, stats.encode());
+    quota.value.isNormalized = true;
+  }
+
+  /**
+   * Rewrites only the two numbers. A client can put a hundred other keys into a stats node, and each operation of a multi
+   * would parse and sort them. Returns false if a number is too large for this form.
+   */
+  #replaceUsage(node: NodeId, countDiff: number, byteDiff: number): boolean {
+    const before = this.#nodes.data(node) ?? unreachable("the server writes no null data");
+    const [usage, count, bytes] = USAGE.exec(utf8Read(before, 0, Math.min(before.length, MAX_USAGE_BYTES))) ?? [];
+    if (usage === undefined) return false;
+    const text = `count=${Number(count) + countDiff},bytes=${Number(bytes) + byteDiff}`;
+    const after = new Uint8Array(text.length + before.length - usage.length);
+    copyBytes(before, usage.length, before.length - usage.length, after, utf8Write(text, after, 0));
+    this.#changes.replaceData(node, after);
+    return true;
   }
 
   #recount(path: string): void {

@@ -100,7 +100,7 @@ const UNTIL_SYNC_LIMIT = [SYNC_LIMIT_MS - TICK_MS, SYNC_LIMIT_MS + 1.5 * TICK_MS
 
 /** Simulated steps take no time, and there is no TLS. With these edits, every multi is announced as a long step over TLS. */
 const ANNOUNCED_MULTIS: readonly Edit[] = [
-  { file: "tree/data-tree.ts", from: "count % internalSizes.whileBusyCount === 0", to: "true" },
+  { file: "tree/work-meter.ts", from: "this.#units < internalSizes.whileBusyCount", to: "false" },
   { file: LONG_STEPS, from: "nowMs - this.#stepStartMs < this.#intervalMs", to: "false" },
   { file: LONG_STEPS, from: "config.sslQuorum || config.portUnification", to: "true" },
 ];

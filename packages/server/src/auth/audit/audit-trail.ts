@@ -1,6 +1,6 @@
 import type { BorrowedReader } from "@vivarium/core/jute";
 import { type Id, sessionHex } from "@vivarium/core/protocol";
-import type { AuthRegistry, DataTree, TxnResult } from "../../tree/index.ts";
+import type { AuthRegistry, TxnResult, WorkMeter } from "../../tree/index.ts";
 import type { AuditEvent } from "./audit-event.ts";
 import { type AuditedRequest, eventsOf, readAudited } from "./audited-write.ts";
 
@@ -52,9 +52,10 @@ export class AuditTrail {
     return { write, authInfo: connection.authInfo, client: { session, ip: connection.socket.remoteAddress } };
   }
 
-  recordResult({ write, authInfo, client }: AuditedRequest, result: TxnResult): void {
+  recordResult({ write, authInfo, client }: AuditedRequest, result: TxnResult, work: WorkMeter): void {
     const names = this.#namesOf(authInfo);
     for (const event of eventsOf(write, result)) {
+      work.addText(event.znode?.length ?? 0);
       this.#options.record({ ...client, user: this.#abbreviateRepeatedNames(names, authInfo) || undefined, ...event });
     }
   }
@@ -77,13 +78,12 @@ export class AuditTrail {
   }
 
   /** Records the ephemeral nodes that were deleted when a session ended. */
-  sessionEnded(sessionId: bigint, paths: Iterable<string>, tree: Pick<DataTree, "whileBusy">): void {
+  sessionEnded(sessionId: bigint, paths: Iterable<string>, work: WorkMeter): void {
     const { serverUser: user, record } = this.#options;
     const operation = "ephemeralZNodeDeletionOnSessionCloseOrExpire";
     const session = `0x${sessionHex(sessionId)}`;
-    let count = 0;
     for (const znode of paths) {
-      tree.whileBusy(count++);
+      work.addText(znode.length);
       record({ session, user, operation, znode, result: "success" });
     }
   }

@@ -10,6 +10,7 @@ import type { ClientListener } from "../../connections/index.ts";
 import type { QuorumListener } from "../../quorum-transport/index.ts";
 import type { DiskMonitor, LeaderMetrics, ObserverLink, ZooKeeperServer } from "../../service/index.ts";
 import type { Session } from "../../sessions/index.ts";
+import type { StepKind } from "../../tree/index.ts";
 import { Leader, type LeaderInput, type LeaderOutput, type LeaderWait, type Link } from "../../zab/index.ts";
 import type { ElectionDriver } from "../election/election-driver.ts";
 import { LeaderFailover } from "../failover/leader-failover.ts";
@@ -133,8 +134,8 @@ export class LeaderTerm implements Term {
   }
 
   /** Pings the learners while a long synchronous operation blocks the event loop. */
-  sendHeartbeat(): void {
-    this.#driver.interrupt({ type: "busy" });
+  sendHeartbeat(kind: StepKind): void {
+    this.#driver.interrupt({ type: "busy" }, kind);
     this.#streams.flush();
   }
 

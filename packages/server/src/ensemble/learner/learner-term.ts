@@ -19,6 +19,7 @@ import type { Logger } from "@vivarium/core/runtime";
 import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { ZooKeeperServer } from "../../service/index.ts";
 import type { Session } from "../../sessions/index.ts";
+import type { StepKind } from "../../tree/index.ts";
 import { EntryMemory } from "../../tree/index.ts";
 import {
   aliasOf,
@@ -232,9 +233,9 @@ export class LearnerTerm implements Term {
     this.#driver.input({ type: "disconnected" });
   }
 
-  sendHeartbeat(): void {
-    this.#syncing?.progress.onTxnStep();
-    this.#serving?.sendHeartbeat();
+  sendHeartbeat(kind: StepKind): void {
+    if (kind === "transaction") this.#syncing?.progress.onTxnStep();
+    this.#serving?.sendHeartbeat(kind);
   }
 
   async end(): Promise<void> {

@@ -10,6 +10,7 @@ import {
 } from "@vivarium/core/protocol";
 import { type QuorumListener, SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
 import type { ObserverLink } from "../../service/index.ts";
+import type { StepKind } from "../../tree/index.ts";
 import {
   type CommittedEntry,
   type Link,
@@ -177,8 +178,8 @@ export class ObserverPort {
   }
 
   /** Pings the observers during a long synchronous step. */
-  sendHeartbeat(): void {
-    this.#service?.driver.interrupt({ type: "busy" });
+  sendHeartbeat(kind: StepKind): void {
+    this.#service?.driver.interrupt({ type: "busy" }, kind);
     this.#service?.streams.flush();
   }
 

@@ -18,6 +18,7 @@ import { SampledTimer } from "../../metrics/index.ts";
 import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { ZooKeeperServer } from "../../service/index.ts";
 import { type Session, SessionExpiry } from "../../sessions/index.ts";
+import type { StepKind } from "../../tree/index.ts";
 import type { CommittedEntry, Learner, LearnerInput, LearnerOutput } from "../../zab/index.ts";
 import type { ElectionDriver } from "../election/election-driver.ts";
 import { LearnerFailover } from "../failover/learner-failover.ts";
@@ -299,12 +300,12 @@ export class ServingLearner {
    * Sends a heartbeat as an ACK of the epoch's first zxid (counter 0), which leaders ignore. An unsolicited PING would
    * be mistaken for the response to the leader's next ping.
    */
-  sendHeartbeat(): void {
+  sendHeartbeat(kind: StepKind): void {
     const { machine, driver, stream } = this.#options;
     // This server is not reading, so the leader's silence does not count.
-    driver.interrupt({ type: "alive" });
+    if (kind === "transaction") driver.interrupt({ type: "alive" }, kind);
     stream.send(quorumPacket(QuorumPacketType.ACK, makeZxid(machine.epoch, 0)));
     stream.flush();
-    this.#observerPort?.sendHeartbeat();
+    this.#observerPort?.sendHeartbeat(kind);
   }
 }

@@ -14,6 +14,7 @@ import type {
 } from "../../service/index.ts";
 import type { Session } from "../../sessions/index.ts";
 import type { DamagedDataError } from "../../storage/index.ts";
+import type { StepKind } from "../../tree/index.ts";
 import type { LeaderWait, LearnerWait, Membership } from "../../zab/index.ts";
 import type { EnsembleSettings } from "../ensemble-settings.ts";
 import type { MemberIdentity } from "../integrity/member-identity.ts";
@@ -93,7 +94,7 @@ export interface Term {
   /** Called when all entries up to this zxid are durable. */
   flushed(zxid: Zxid): void;
   /** Sends heartbeats during a long synchronous step, so that the other servers do not time out this one. */
-  sendHeartbeat(): void;
+  sendHeartbeat(kind: StepKind): void;
   /** Closes the term's connections and listeners immediately. Resolves when all its pending work has finished. */
   end(): Promise<void>;
   /** What the term waits for, if only initLimit would end that wait; otherwise null. */

@@ -1,5 +1,6 @@
 import { utf8Length } from "@vivarium/core/jute";
 import { type ACL, type ClientInfo, ErrorCode, type Id, MAX_ACL_BYTES } from "@vivarium/core/protocol";
+import type { WorkMeter } from "../work-meter.ts";
 import type { AuthContext, AuthProvider, AuthResult } from "./auth-provider.ts";
 import { EnsembleProvider, type NameCheck } from "./ensemble-provider.ts";
 import { Grants, isAnyone } from "./grants.ts";
@@ -65,11 +66,14 @@ export class AuthRegistry {
     return provider instanceof EnsembleProvider ? provider.check(auth ?? NO_DATA) : undefined;
   }
 
-  /** Whether the ACL grants any of the permissions in `perms` to a connection with these IDs. */
-  checkACL(acl: readonly ACL[], perms: number, authInfo: readonly Id[]): boolean {
+  /**
+   * Whether the ACL grants any of the permissions in `perms` to a connection with these IDs.
+   * @param work required for a request that can check many ACLs
+   */
+  checkACL(acl: readonly ACL[], perms: number, authInfo: readonly Id[], work?: WorkMeter): boolean {
     const first = acl[0];
     if (first === undefined || this.#skipAcl || ((first.perms & perms) !== 0 && isAnyone(first.id))) return true;
-    return (this.#grants.of(acl, authInfo) & perms) !== 0;
+    return (this.#grants.of(acl, authInfo, work) & perms) !== 0;
   }
 
   /** Whether a role grants any of the permissions in `perms` at this path to a connection with these IDs. */

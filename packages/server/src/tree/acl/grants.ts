@@ -1,4 +1,5 @@
 import type { ACL, Id } from "@vivarium/core/protocol";
+import type { WorkMeter } from "../work-meter.ts";
 import type { AuthProvider } from "./auth-provider.ts";
 
 /** An ACL with more entries than this keeps its index for its lifetime. */
@@ -44,30 +45,32 @@ export class Grants {
   }
 
   /** Returns a bitmask of Perms. */
-  of(acl: readonly ACL[], ids: readonly Id[]): number {
+  of(acl: readonly ACL[], ids: readonly Id[], work?: WorkMeter): number {
     const caller = this.#callers.get(ids) ?? this.#newCaller(ids);
     const cachedPerms = caller.results.get(acl);
     if (cachedPerms !== undefined) return cachedPerms;
-    const perms = this.#granted(this.#ofLongAcls.get(acl) ?? this.#newIndex(acl), caller.index);
+    const perms = this.#granted(this.#ofLongAcls.get(acl) ?? this.#newIndex(acl, work), caller.index, work);
     caller.results.set(acl, perms);
     if (++this.#resultCount % MAX_CACHED_RESULTS === 0) this.#callers = new WeakMap();
     return perms;
   }
 
-  #granted(acl: Index, caller: Index): number {
+  #granted(acl: Index, caller: Index, work: WorkMeter | undefined): number {
     let perms = acl.anyone;
     const [smaller, larger] = acl.literal.size < caller.literal.size ? [acl, caller] : [caller, acl];
+    work?.add(smaller.literal.size);
     for (const [key, bits] of smaller.literal) perms |= bits & (larger.literal.get(key) ?? 0);
-    for (const { id } of caller.others) perms |= id.scheme === "super" ? ALL_BITS : this.#matched(acl, id);
+    for (const { id } of caller.others) perms |= id.scheme === "super" ? ALL_BITS : this.#matched(acl, id, work);
     return perms;
   }
 
-  #matched({ others, matched }: Index, id: Id): number {
+  #matched({ others, matched }: Index, id: Id, work: WorkMeter | undefined): number {
     const cachedPerms = matched?.get(keyOf(id));
     if (cachedPerms !== undefined) return cachedPerms;
     const provider = this.#providers.get(id.scheme ?? "");
     let perms = 0;
     for (const { id: entryId, perms: bits } of others) {
+      work?.add();
       if (entryId.scheme !== id.scheme || entryId.id === null || id.id === null) continue;
       if (provider?.matches(id.id, entryId.id)) perms |= bits;
     }
@@ -82,8 +85,8 @@ export class Grants {
     return caller;
   }
 
-  #newIndex(acl: readonly ACL[]): Index {
-    const index = this.#indexOf(acl);
+  #newIndex(acl: readonly ACL[], work: WorkMeter | undefined): Index {
+    const index = this.#indexOf(acl, work);
     if (acl.length > LONG_ACL_ENTRIES) {
       index.matched = new Map();
       this.#ofLongAcls.set(acl, index);
@@ -91,10 +94,11 @@ export class Grants {
     return index;
   }
 
-  #indexOf(entries: readonly ACL[]): Index {
+  #indexOf(entries: readonly ACL[], work?: WorkMeter): Index {
     const index: Index = { anyone: 0, literal: new Map(), others: [], matched: undefined };
     for (const entry of entries) {
       const { id, perms } = entry;
+      work?.addText(id.id?.length ?? 0);
       if (isAnyone(id)) {
         index.anyone |= perms;
       } else if (id.id !== null && this.#providers.get(id.scheme ?? "")?.isLiteral) {

@@ -1,5 +1,5 @@
 import { invariant, unreachable } from "@vivarium/core/base";
-import { type BorrowedBytes, copyBytes, utf8Length, type Writer } from "@vivarium/core/jute";
+import { type BorrowedBytes, utf8Length, utf8Read, type Writer } from "@vivarium/core/jute";
 import { type ACL, parentPath, type Zxid } from "@vivarium/core/protocol";
 import type { DataTree } from "../data-tree.ts";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "../digest/crc32.ts";
@@ -8,6 +8,7 @@ import type { NodeList } from "../store/node-list.ts";
 import { Kind } from "../store/node-record.ts";
 import { NONE, type NodeId } from "../store/node-store.ts";
 import { writtenPathBytes } from "../store/owned-nodes.ts";
+import { PathCursor } from "../store/path-cursor.ts";
 import { RecordIndex } from "./record-index.ts";
 
 const UNCHANGED: Zxid = -1;
@@ -264,7 +265,8 @@ export class ChangeRecords {
   endSession(sessionId: bigint, zxid: Zxid, writer: Writer): number {
     let count = this.#ended.has(sessionId) ? 0 : this.#endInTree(sessionId, zxid, writer);
     for (const record of [...(this.#owned.get(sessionId)?.records.keys() ?? [])]) {
-      this.#tree.whileBusy(count++);
+      this.#tree.txnWork.addText(record.path.length);
+      count++;
       writer.ustring(record.path);
       this.remove(record, this.parentOf(record.path), zxid);
     }
@@ -276,12 +278,11 @@ export class ChangeRecords {
     const { nodes, owned } = this.#tree;
     const removedChildCounts = this.#writePaths(owned.ephemerals(sessionId), writer);
     let count = 0;
-    let parentCount = 0;
     for (const [parent, { count: childCount }] of removedChildCounts) {
-      this.#tree.whileBusy(parentCount++);
       count += childCount;
-      const record = this.find(nodes.path(parent));
-      this.#removeChildren(record, childCount, zxid);
+      const path = nodes.path(parent);
+      this.#tree.txnWork.addText(path.length);
+      this.#removeChildren(this.find(path), childCount, zxid);
     }
     if (count > 0) this.#ended.set(sessionId, zxid);
     return count;
@@ -293,31 +294,19 @@ export class ChangeRecords {
     const counts = new Map<NodeId, { count: number }>();
     // Skip the lookups if there are no records, because each needs the path as a string.
     const isAnyChanging = this.#byPath.size > 0;
-    // Consecutive nodes are usually siblings, whose paths begin with the same `prefixLength` bytes at `prefixAt`.
+    const path = new PathCursor(nodes);
     let parent = NONE;
     let siblings = { count: 0 };
-    let prefixAt = 0;
-    let prefixLength = 0;
-    for (let node = ephemerals.first, count = 0; node !== NONE; node = ephemerals.next(node)) {
-      this.#tree.whileBusy(count++);
-      if (isAnyChanging && this.#byPath.get(nodes.path(node)) !== undefined) continue;
-      const isSibling = nodes.parent(node) === parent;
-      if (!isSibling) {
+    for (let node = ephemerals.first; node !== NONE; node = ephemerals.next(node)) {
+      path.moveTo(node);
+      this.#tree.txnWork.addText(path.length);
+      if (isAnyChanging && this.#byPath.get(utf8Read(path.bytes, 0, path.length)) !== undefined) continue;
+      if (nodes.parent(node) !== parent) {
         parent = nodes.parent(node);
         siblings = counts.get(parent) ?? { count: 0 };
         counts.set(parent, siblings);
-        prefixLength = nodes.pathLength(parent) + 1;
       }
-      const pathLength = prefixLength + nodes.nameLength(node);
-      writer.int(pathLength);
-      const pathAt = writer.claim(pathLength);
-      if (isSibling) {
-        copyBytes(writer.bytes, prefixAt, prefixLength, writer.bytes, pathAt);
-        nodes.copyName(node, writer.bytes, pathAt + prefixLength);
-      } else {
-        nodes.copyPath(node, writer.bytes, pathAt);
-        prefixAt = pathAt;
-      }
+      path.write(writer);
       this.digest.subtract(nodes.digest(node));
       siblings.count++;
     }
@@ -327,9 +316,8 @@ export class ChangeRecords {
   /** Drops the records of transactions up to `zxid`, which the tree has now applied. */
   applied(zxid: Zxid): void {
     if (this.queueLength > FREE_RECORDS && (this.#zxids.at(-1) as Zxid) <= zxid) this.#dropAll();
-    const start = this.#oldest;
     while (this.#oldest < this.#zxids.length && (this.#zxids[this.#oldest] as Zxid) <= zxid) {
-      this.#tree.whileBusy(this.#oldest - start);
+      this.#tree.txnWork.add();
       const record = this.#records[this.#oldest++] as ChangeRecord;
       this.#stats.pipeline.changesRemoved++;
       if (record.zxid > zxid || !this.#byPath.delete(record)) continue;
@@ -379,9 +367,8 @@ export class ChangeRecords {
     const start = this.#oldest + savepoint.queueLength;
     this.#stats.pipeline.changesRemoved += this.#zxids.length - start;
     this.#zxids.length = start;
-    let count = 0;
     for (const record of this.#records.splice(start)) {
-      this.#tree.whileBusy(count++);
+      this.#tree.txnWork.add();
       // A record that was changed several times is restored only once.
       if (record.zxid !== zxid) continue;
       this.#unlistOwner(record);

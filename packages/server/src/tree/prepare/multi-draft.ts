@@ -39,7 +39,7 @@ export class MultiDraft {
   /** Validates an operation and appends it. Returns an ErrorCode. After an error, the draft cannot be finished. */
   perform(op: WriteOp): number {
     const { draft, validator } = this.#context;
-    const sizeAt = this.#beginOperation(op.type);
+    const sizeAt = this.#beginOperation(op.type, op.path);
     const body = validator.perform(op, this.#request, draft);
     if (typeof body === "number") return body;
     this.#endOperation(body, sizeAt);
@@ -48,13 +48,13 @@ export class MultiDraft {
 
   /** Appends a check without validating it. Applying a check has no effect, even if its node does not exist. */
   appendPlaceholder(path: string): void {
-    const sizeAt = this.#beginOperation(OpCode.check);
+    const sizeAt = this.#beginOperation(OpCode.check, path);
     this.#endOperation(this.#context.draft.write({ type: OpCode.check, path, version: -1 }), sizeAt);
   }
 
-  #beginOperation(type: number): number {
+  #beginOperation(type: number, path: string): number {
     const { tree, draft } = this.#context;
-    tree.whileBusy(this.#txns.length);
+    tree.txnWork.addText(path.length);
     draft.hints = undefined;
     draft.writer.int(type);
     return draft.writer.claim(4);

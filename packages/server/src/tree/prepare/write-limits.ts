@@ -1,4 +1,4 @@
-import { type ACL, QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack } from "@vivarium/core/protocol";
+import { type ACL, QUOTA_PATH, quotaLimitsPath, quotaStatsPath } from "@vivarium/core/protocol";
 import type { DataTree } from "../data-tree.ts";
 import { quotaExceeded } from "../quota.ts";
 import { NONE } from "../store/node-store.ts";
@@ -55,12 +55,11 @@ export class WriteLimits {
     if (!this.#rules.enforceQuota) return false;
     const prefix = this.#tree.quotas.prefixOf(path);
     if (prefix === undefined) return false;
-    const { nodes } = this.#tree;
+    const { nodes, quotas } = this.#tree;
     const limits = nodes.findPath(quotaLimitsPath(prefix));
     const stats = nodes.findPath(quotaStatsPath(prefix));
     if (limits === NONE || stats === NONE) return false;
-    const [limit, now] = [StatsTrack.parse(nodes.data(limits)), StatsTrack.parse(nodes.data(stats))];
-    const exceeded = quotaExceeded(limit, now, { count, bytes });
+    const exceeded = quotaExceeded(quotas.trackOf(limits), quotas.trackOf(stats), { count, bytes });
     if (exceeded !== undefined) this.#rules.onQuotaExceeded?.(prefix, exceeded);
     return exceeded === "hard";
   }

@@ -296,7 +296,7 @@ export class WriteValidator {
 
   hasPermission(node: ChangeRecord, perms: number, { authInfo }: WriteRequest): boolean {
     const roles = this.pendingRoles.latest(this.#tree.roles);
-    if (!this.#auth.checkACL(node.acl, perms, authInfo)) return false;
+    if (!this.#auth.checkACL(node.acl, perms, authInfo, this.#tree.txnWork)) return false;
     return roles === null || this.#auth.checkRoles(roles, node.path, perms, authInfo);
   }
 

@@ -35,9 +35,12 @@ import { IpProvider } from "../../auth/ip-provider.ts";
 import { AclTable } from "../acl/acl-table.ts";
 import { AuthRegistry } from "../acl/auth-registry.ts";
 import { DigestProvider } from "../acl/digest-provider.ts";
+import type { DataTree } from "../data-tree.ts";
 import { NodeFixture } from "../testing/node-fixture.ts";
+import { PrepareFixture } from "../testing/prepare-fixture.ts";
 import type { WatchEvent } from "../watches/watch-index.ts";
 import { WatchTable } from "../watches/watch-table.ts";
+import { WorkMeter } from "../work-meter.ts";
 import { type Caller, type ReadableTree, Reads } from "./reads.ts";
 
 const digest = new DigestProvider({ hash: (bytes) => createHash("sha1").update(bytes).digest("base64") });
@@ -63,7 +66,8 @@ function setup(authInfo: Id[] = [{ scheme: "ip", id: "127.0.0.1" }]) {
     acls,
     watches: new WatchTable(),
     roles: null,
-    ephemerals: () => ["/e/1", "/e/2", "/f"],
+    readWork: new WorkMeter(),
+    writeEphemerals: (sessionId, prefix, writer) => treeWithEphemerals().writeEphemerals(sessionId, prefix, writer),
   };
   const events: WatchEvent[] = [];
   const caller: Caller = { sessionId: 1n, authInfo, watcher: { id: 1, process: (event) => events.push(event) } };
@@ -187,15 +191,25 @@ test("getAllChildrenNumber counts descendants", () => {
   }
 });
 
+function treeWithEphemerals(): DataTree {
+  const fixture = new PrepareFixture();
+  fixture.execute(OpCode.create, { path: "/e" });
+  for (const path of ["/e/1", "/e/2", "/f", "/e/longer-é"]) fixture.execute(OpCode.create, { path, flags: 1 });
+  return fixture.tree;
+}
+
 test("getEphemerals filters by prefix", () => {
   const { send } = setup();
+  const all = ["/e/1", "/e/2", "/f", "/e/longer-é"];
   const cases: [string, string[]][] = [
-    ["", ["/e/1", "/e/2", "/f"]],
-    [" / ", ["/e/1", "/e/2", "/f"]],
-    ["\0\t", ["/e/1", "/e/2", "/f"]],
+    ["", all],
+    [" / ", all],
+    ["\0\t", all],
     ["\u00a0", []],
     ["//", []],
-    ["/e", ["/e/1", "/e/2"]],
+    ["/e", ["/e/1", "/e/2", "/e/longer-é"]],
+    ["/e/longer-é", ["/e/longer-é"]],
+    ["/f/", []],
     ["/nothing", []],
   ];
   for (const [prefixPath, ephemerals] of cases) {

@@ -1,4 +1,4 @@
-import { type BorrowedReader, ProtocolError, utf8Read, type Writer } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError, utf8Length, utf8Read, utf8Write, type Writer } from "@vivarium/core/jute";
 import {
   ErrorCode,
   GetACLResponse,
@@ -16,6 +16,7 @@ import { NONE, type NodeId, type NodeStore } from "../store/node-store.ts";
 import type { Watcher } from "../watches/watch-index.ts";
 import { executeWatchRequest } from "../watches/watch-requests.ts";
 import type { WatchTable } from "../watches/watch-table.ts";
+import type { WorkMeter } from "../work-meter.ts";
 import { writeChildren, writeData, writeStat } from "./node-reply.ts";
 
 /** The connection that sent a request. */
@@ -31,7 +32,8 @@ export interface ReadableTree {
   readonly watches: WatchTable;
   readonly acls: AclTable;
   readonly roles: Roles | null;
-  ephemerals(sessionId: bigint): Iterable<string>;
+  readonly readWork: WorkMeter;
+  writeEphemerals(sessionId: bigint, prefix: Uint8Array, writer: Writer): number;
 }
 
 /**
@@ -146,7 +148,7 @@ export class Reads {
     if (err !== ErrorCode.OK) return err;
     this.#checkListable(node);
     if (watch) this.#tree.watches.addChild(this.#path(reader), caller.watcher);
-    writeChildren(writer, this.#nodes, node);
+    writeChildren(writer, this.#tree, node);
     if (type === OpCode.getChildren2) writeStat(writer, this.#nodes, node);
     return ErrorCode.OK;
   }
@@ -183,15 +185,12 @@ export class Reads {
 
   #getEphemerals(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     const prefix = reader.nullableUstring() ?? "";
-    const all = isBlankOrRoot(prefix);
+    // Invalid UTF-8 in the request must match as U+FFFD, so the prefix is encoded again.
+    const text = isBlankOrRoot(prefix) ? "" : prefix;
+    const bytes = new Uint8Array(utf8Length(text));
+    utf8Write(text, bytes, 0);
     const countAt = writer.claim(4);
-    let count = 0;
-    for (const path of this.#tree.ephemerals(caller.sessionId)) {
-      if (!all && !path.startsWith(prefix)) continue;
-      writer.ustring(path);
-      count++;
-    }
-    writer.setInt(countAt, count);
+    writer.setInt(countAt, this.#tree.writeEphemerals(caller.sessionId, bytes, writer));
     return ErrorCode.OK;
   }
 
@@ -211,6 +210,7 @@ export class Reads {
         throw new ProtocolError(`${opName(type)} cannot be part of a multiRead`);
       }
       this.#readPath(reader);
+      this.#tree.readWork.addText(this.#pathEnd - this.#pathStart);
       reader.bool();
       this.#readOne(type, caller, reader, writer);
     }
@@ -226,7 +226,7 @@ export class Reads {
       writer.int(err);
     } else if (type === OpCode.getChildren) {
       this.#checkListable(node);
-      writeChildren(writer, this.#nodes, node);
+      writeChildren(writer, this.#tree, node);
     } else {
       writeData(writer, this.#nodes, node);
       writeStat(writer, this.#nodes, node);
@@ -256,10 +256,10 @@ export class Reads {
   /** Checks that the node exists and that the caller has one of `perms`. Returns NONODE, NOAUTH or OK. */
   checkAccess(node: NodeId, perms: number, caller: Caller): number {
     if (node === NONE) return ErrorCode.NONODE;
-    const { acls, roles } = this.#tree;
+    const { acls, roles, readWork } = this.#tree;
     const aclId = this.#nodes.aclId(node);
     if (aclId === OPEN_ACL_ID && roles === null) return ErrorCode.OK;
-    if (!this.#auth.checkACL(acls.get(aclId), perms, caller.authInfo)) return ErrorCode.NOAUTH;
+    if (!this.#auth.checkACL(acls.get(aclId), perms, caller.authInfo, readWork)) return ErrorCode.NOAUTH;
     if (roles === null) return ErrorCode.OK;
     const mayByRole = this.#auth.checkRoles(roles, this.#nodes.path(node), perms, caller.authInfo);
     return mayByRole ? ErrorCode.OK : ErrorCode.NOAUTH;

@@ -200,11 +200,14 @@ export class NodeStore {
     else copyWords(slab.memory.view, from, length, view, offset);
   }
 
-  data(id: NodeId): Uint8Array | null {
-    const length = this.dataLength(id);
+  /** Returns a copy of the node's data, or of its first `maxBytes`. */
+  data(id: NodeId, maxBytes = Number.POSITIVE_INFINITY): Uint8Array | null {
+    const length = Math.min(this.dataLength(id), maxBytes);
     if (length === -1) return null;
     const data = new Uint8Array(length);
-    this.copyData(id, data, new DataView(data.buffer), 0);
+    const { slab } = this.#memory;
+    const from = this.#memory.locate(id) + slab.at;
+    copyBytes(slab.memory.bytes, from, length, data, 0);
     return data;
   }
 

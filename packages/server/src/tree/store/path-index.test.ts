@@ -92,3 +92,16 @@ test("a lookup compares only about one stored path, because hash collisions are 
   for (const path of paths.byId) index.find(path, 0, path.length);
   assert.ok(paths.comparisons < paths.byId.length * 1.01, `${paths.comparisons} comparisons`);
 });
+
+test("paths that collide under one seed do not collide under seeds that differ only in their upper bits", () => {
+  const stateOf = (seed: number, path: string) => extendHash(seed, Buffer.from(path), 0, path.length);
+  const byState = new Map<number, string>();
+  for (let i = 0; ; i++) {
+    const path = `/${(Math.imul(i, 0x9e3779b1) >>> 0).toString(36).padStart(8, "0")}`;
+    const other = byState.get(stateOf(0, path));
+    byState.set(stateOf(0, path), path);
+    if (other === undefined) continue;
+    for (let bit = 8; bit < 32; bit++) assert.notEqual(stateOf(1 << bit, path), stateOf(1 << bit, other), `bit ${bit}`);
+    return;
+  }
+});

@@ -6,7 +6,7 @@ const FIRST_SLOTS = 8;
 /** The shared placeholder for empty tables. It is never written to. */
 const NO_SLOTS = new Int32Array(2);
 const NOT_FOUND = -1;
-const FNV_OFFSET = 0x811c9dc5;
+const INITIAL_STATE = 0x811c9dc5;
 
 /** Verifies that a node with a matching hash has the requested path. */
 export interface PathMatcher {
@@ -54,7 +54,7 @@ export class PathIndex {
   /** @param seed any integer; a secret seed prevents hash flooding with chosen paths */
   constructor(matcher: PathMatcher, seed = 0) {
     this.#matcher = matcher;
-    this.emptyPath = FNV_OFFSET ^ seed;
+    this.emptyPath = INITIAL_STATE ^ seed;
   }
 
   /** The hash state after the path `bytes[start, end)`. */
@@ -264,10 +264,16 @@ function resized(slots: Int32Array, slotCount: number): Int32Array {
   return larger;
 }
 
-/** Extends an FNV-1a hash state with more bytes of a path. */
+/**
+ * Extends a hash state with more bytes of a path. The shift lets the upper bits affect the lower ones. Without it, as in
+ * FNV-1a, collisions would depend only on the lowest byte of the seed, which an attacker can guess.
+ */
 export function extendHash(state: number, bytes: BorrowedBytes, start: number, end: number): number {
   let hash = state;
-  for (let i = start; i < end; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193);
+  for (let i = start; i < end; i++) {
+    hash = Math.imul(hash ^ (bytes[i] as number), 0x85ebca6b);
+    hash ^= hash >>> 15;
+  }
   return hash;
 }
 

@@ -25,6 +25,7 @@ import { CreateReplayer } from "../snapshot/create-replayer.ts";
 import { NodeLoader } from "../snapshot/node-loader.ts";
 import type { ChangeRecorder } from "../watches/change-recorder.ts";
 import { WatchTable } from "../watches/watch-table.ts";
+import type { WorkMeter } from "../work-meter.ts";
 import type { HighCounters } from "./high-counters.ts";
 import { type ChangeStamp, NodeChanges } from "./node-changes.ts";
 import { type NodeOptions, NodeParts } from "./node-parts.ts";
@@ -98,14 +99,14 @@ export class Znodes {
   #path = new Uint8Array(1024);
   #pathView = new DataView(this.#path.buffer);
 
-  constructor(options: NodeOptions, onRoles?: OnRoles) {
+  constructor(options: NodeOptions, work: WorkMeter, onRoles?: OnRoles) {
     this.#onRoles = onRoles;
     this.#parts = new NodeParts(options);
     this.#changes = new NodeChanges(this.#parts);
     this.nodes = this.#parts.nodes;
     this.highCounters = this.#parts.highCounters;
     this.acls = new AclTable(options.hashSeed);
-    this.watches = new WatchTable(options.hashSeed);
+    this.watches = new WatchTable(options.hashSeed, work);
     this.owned = new OwnedNodes(this.#parts);
     this.quotas = new QuotaStats(this.nodes, this.#changes, options.hashSeed);
   }

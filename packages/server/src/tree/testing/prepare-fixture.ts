@@ -17,7 +17,7 @@ import {
 import { IpProvider } from "../../auth/ip-provider.ts";
 import { AuthRegistry } from "../acl/auth-registry.ts";
 import { DigestProvider } from "../acl/digest-provider.ts";
-import { DataTree, type TxnResult } from "../data-tree.ts";
+import { DataTree, type DataTreeOptions, type TxnResult } from "../data-tree.ts";
 import { Prepare, type PrepareOptions } from "../prepare/prepare.ts";
 import type { Prepared } from "../prepare/txn-draft.ts";
 import type { WriteRequest } from "../prepare/write-request.ts";
@@ -80,12 +80,14 @@ export class PrepareFixture {
       extendedWrite?: PrepareOptions["extendedWrite"];
       digest?: boolean;
       releasesApplied?: boolean;
+      whileBusy?: DataTreeOptions["whileBusy"];
     } = {},
   ) {
     const kinds = { extendedTypes: true, emulate353Ttl: false };
     this.tree = new DataTree({
       ...kinds,
       digest: options.digest ?? true,
+      whileBusy: options.whileBusy,
       onDigestMismatch: (zxid) => this.digestMismatches.push(zxid),
     });
     this.prepare = new Prepare({

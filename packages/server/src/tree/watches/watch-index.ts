@@ -2,6 +2,7 @@ import { invariant } from "@vivarium/core/base";
 import { heapOfPath, heapOfSubtree } from "../heap-size.ts";
 import { PathMap } from "../maps/path-map.ts";
 import { SubtreeMap } from "../maps/subtree-map.ts";
+import { WorkMeter } from "../work-meter.ts";
 
 /** A receiver of watch events, normally a client connection. */
 export interface Watcher {
@@ -33,6 +34,13 @@ class WatchedPaths extends PathMap<number> {
   heapBytes = 0;
 }
 
+/** The watchers that have a recursive watch on one path. */
+class RecursiveWatchers extends Set<Watcher> {
+  /** Those that have none on an ancestor. It is valid while `version` is that of the index. */
+  outermost: Set<Watcher> | null = null;
+  version = -1;
+}
+
 /**
  * One table of watches, indexed both by path and by watcher. A change finds the watchers of a path, and a closing
  * connection finds its paths, without a scan.
@@ -45,11 +53,15 @@ export class WatchIndex {
   readonly #watchers: PathMap<Watcher | Set<Watcher>>;
   readonly #modes = new Map<Watcher, WatchedPaths>();
   /** A second index of the recursive watches. */
-  readonly #recursive: SubtreeMap<Set<Watcher>>;
+  readonly #recursive: SubtreeMap<RecursiveWatchers>;
+  /** Counts the changes to `#recursive`. */
+  #recursiveVersion = 0;
+  readonly #work: WorkMeter;
   #watches = 0;
   #heapBytes = 0;
 
-  constructor(hashSeed = 0) {
+  constructor(hashSeed = 0, work = new WorkMeter()) {
+    this.#work = work;
     this.#hashSeed = hashSeed;
     this.#watchers = new PathMap(hashSeed);
     this.#recursive = new SubtreeMap(hashSeed);
@@ -133,11 +145,29 @@ export class WatchIndex {
     const triggered: Watcher[] = [];
     this.#takeAt(path, triggered);
     if (this.#recursive.isEmpty) return triggered;
-    const seen = new Set(triggered);
-    for (const { top, value: watchers } of this.#recursive.candidates(path)) {
-      for (const watcher of watchers) if (!seen.has(watcher) && path.startsWith(top)) seen.add(watcher);
+    const watchers = this.#recursiveWatchersOf(path);
+    if (watchers.size === 0) return triggered;
+    for (const watcher of triggered) watchers.add(watcher);
+    return [...watchers];
+  }
+
+  /**
+   * Visits each watcher only at its outermost watch. Clients that watch every ancestor of a deep node would otherwise make
+   * each event cost the depth times their number.
+   */
+  #recursiveWatchersOf(path: string): Set<Watcher> {
+    const found = new Set<Watcher>();
+    for (const { top, value: watchers } of this.#recursive.candidates(path).reverse()) {
+      const isCurrent = watchers.version === this.#recursiveVersion;
+      if ((isCurrent && watchers.outermost === null) || !path.startsWith(top)) continue;
+      if (!isCurrent) {
+        this.#work.add(watchers.size);
+        watchers.outermost = without(watchers, found);
+        watchers.version = this.#recursiveVersion;
+      }
+      if (watchers.outermost !== null) for (const watcher of watchers.outermost) found.add(watcher);
     }
-    return seen.size === triggered.length ? triggered : [...seen];
+    return found;
   }
 
   #takeAt(path: string, triggered: Watcher[]): void {
@@ -151,6 +181,7 @@ export class WatchIndex {
     // Usually every watch is consumed, so drop the whole set instead of deleting from it one by one.
     const remainingWatchers: Watcher[] = [];
     for (const watcher of watchers) {
+      this.#work.addText(path.length);
       triggered.push(watcher);
       if (!this.#consume(path, watcher)) remainingWatchers.push(watcher);
     }
@@ -213,14 +244,18 @@ export class WatchIndex {
 
   #listRecursive(path: string, watcher: Watcher): void {
     const others = this.#recursive.get(path);
-    if (others === undefined) this.#recursive.set(path, new Set([watcher]));
+    if (others === undefined) this.#recursive.set(path, new RecursiveWatchers([watcher]));
     else others.add(watcher);
+    this.#recursiveVersion++;
     this.#charge(this.#pathsOf(watcher), heapOfSubtree(path));
   }
 
   #unlistRecursive(path: string, watcher: Watcher): void {
     const others = this.#recursive.get(path);
     if (others?.delete(watcher) && others.size === 0) this.#recursive.delete(path);
+    // The copy would keep a closed connection in memory.
+    if (others !== undefined) others.outermost = null;
+    this.#recursiveVersion++;
     this.#charge(this.#pathsOf(watcher), -heapOfSubtree(path));
   }
 
@@ -237,6 +272,14 @@ export class WatchIndex {
     invariant(isListed, "a watcher of a path is listed under that path");
     if (!(others instanceof Set) || others.size === 0) this.#watchers.delete(path);
   }
+}
+
+/** Returns the watchers that are not in `others`, or null if there are none. It copies only if it must. */
+function without(watchers: Set<Watcher>, others: ReadonlySet<Watcher>): Set<Watcher> | null {
+  if (others.size === 0) return watchers;
+  const rest = [...watchers].filter((watcher) => !others.has(watcher));
+  if (rest.length === 0) return null;
+  return rest.length === watchers.size ? watchers : new Set(rest);
 }
 
 const NO_WATCHERS: readonly Watcher[] = [];

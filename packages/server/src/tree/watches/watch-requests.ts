@@ -1,4 +1,5 @@
 /** Requests that add, check, remove and restore watches. */
+
 import { type BorrowedReader, ProtocolError, type Writer } from "@vivarium/core/jute";
 import {
   AddWatchMode,
@@ -13,12 +14,14 @@ import {
 } from "@vivarium/core/protocol";
 import { OPEN_ACL_ID } from "../acl/acl-table.ts";
 import { NONE, type NodeStore } from "../store/node-store.ts";
+import type { WorkMeter } from "../work-meter.ts";
 import type { Watcher } from "./watch-index.ts";
 import type { WatchTable } from "./watch-table.ts";
 
 interface WatchableTree {
   readonly nodes: NodeStore;
   readonly watches: WatchTable;
+  readonly readWork: WorkMeter;
 }
 
 /** Returns an ErrorCode; throws a ProtocolError for a record that cannot be read. */
@@ -55,8 +58,12 @@ export function executeWatchRequest(
 
 function setWatches2(tree: WatchableTree, watcher: Watcher, request: SetWatches2): void {
   setWatches(tree, watcher, request);
-  for (const path of request.persistentWatches) tree.watches.addPersistent(path, watcher, AddWatchMode.PERSISTENT);
+  for (const path of request.persistentWatches) {
+    tree.readWork.addText(path.length);
+    tree.watches.addPersistent(path, watcher, AddWatchMode.PERSISTENT);
+  }
   for (const path of request.persistentRecursiveWatches) {
+    tree.readWork.addText(path.length);
     tree.watches.addPersistent(path, watcher, AddWatchMode.PERSISTENT_RECURSIVE);
   }
 }
@@ -72,20 +79,23 @@ function setWatches2(tree: WatchableTree, watcher: Watcher, request: SetWatches2
  * @see DataTree.setWatches
  */
 function setWatches(tree: WatchableTree, watcher: Watcher, request: SetWatches): void {
-  const { nodes, watches } = tree;
+  const { nodes, watches, readWork } = tree;
   const since = request.relativeZxid;
   for (const path of request.dataWatches) {
+    readWork.addText(path.length);
     const node = nodes.findPath(path);
     if (node === NONE) replay(watcher, path, EventType.NodeDeleted, OPEN_ACL_ID);
     else if (nodes.mzxid(node) > since) replay(watcher, path, EventType.NodeDataChanged, nodes.aclId(node));
     else watches.addData(path, watcher);
   }
   for (const path of request.existWatches) {
+    readWork.addText(path.length);
     const node = nodes.findPath(path);
     if (node !== NONE) replay(watcher, path, EventType.NodeCreated, nodes.aclId(node));
     else watches.addData(path, watcher);
   }
   for (const path of request.childWatches) {
+    readWork.addText(path.length);
     const node = nodes.findPath(path);
     if (node === NONE) replay(watcher, path, EventType.NodeDeleted, OPEN_ACL_ID);
     else if (nodes.pzxid(node) > since) replay(watcher, path, EventType.NodeChildrenChanged, nodes.aclId(node));

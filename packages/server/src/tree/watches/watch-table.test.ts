@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { internalSizes } from "@vivarium/core/base";
 import { AddWatchMode, EventType, WatcherType } from "@vivarium/core/protocol";
+import fc from "fast-check";
+import { WorkMeter } from "../work-meter.ts";
 import type { WatchEvent, Watcher } from "./watch-index.ts";
 import { WatchTable } from "./watch-table.ts";
 
@@ -185,4 +188,38 @@ test("removing a watcher during its setWatches and again afterwards leaves no wa
   });
   for (const removal of removals) while (removal?.next().done === false);
   assert.deepEqual([table.size, table.heapBytes], [0, 0]);
+});
+
+test("nested recursive watches notify each watcher once, after any sequence of changes", () => {
+  const paths = ["/", "/a", "/a/b", "/a/b/c", "/a/d", "/ab"];
+  const change = fc.tuple(fc.boolean(), fc.nat(2), fc.constantFrom(...paths), fc.constantFrom(...paths));
+  const property = fc.property(fc.array(change, { size: "medium" }), (changes) => {
+    const table = new WatchTable();
+    const watchers = [0, 1, 2].map((id) => new RecordingWatcher(id));
+    for (const [isAdded, id, watched, changed] of changes) {
+      const watcher = watchers[id] as RecordingWatcher;
+      if (isAdded) table.addPersistent(watched, watcher, AddWatchMode.PERSISTENT_RECURSIVE);
+      else table.remove(watched, watcher, WatcherType.Any);
+      for (const path of [changed, ...paths]) {
+        table.trigger(path, EventType.NodeDataChanged, 7, -1);
+        const tops = paths.filter((top) => top === "/" || `${path}/`.startsWith(`${top}/`));
+        for (const other of watchers)
+          assert.equal(other.take().length, tops.some((top) => table.has(top, other, WatcherType.Any)) ? 1 : 0);
+      }
+    }
+  });
+  fc.assert(property);
+});
+
+test("events do not visit a watcher again for each ancestor that it watches", () => {
+  let checks = 0;
+  const table = new WatchTable(0, new WorkMeter(() => checks++));
+  const [depth, watcherCount, events] = [30, 100, 100];
+  for (let id = 0; id < watcherCount; id++) {
+    const watcher = new RecordingWatcher(id);
+    for (let level = 1; level <= depth; level++)
+      table.addPersistent("/a".repeat(level), watcher, AddWatchMode.PERSISTENT_RECURSIVE);
+  }
+  for (let i = 0; i < events; i++) table.trigger("/a".repeat(depth + 1), EventType.NodeDataChanged, 7, -1);
+  assert.equal(checks, Math.floor(((depth + events) * watcherCount) / internalSizes.whileBusyCount));
 });

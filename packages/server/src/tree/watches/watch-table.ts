@@ -1,4 +1,5 @@
 import { AddWatchMode, EventType, WatcherType } from "@vivarium/core/protocol";
+import { WorkMeter } from "../work-meter.ts";
 import { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watch-index.ts";
 
 /**
@@ -20,9 +21,12 @@ export class WatchTable {
   /** Called with the number of watchers that an event triggered, once for each table that had any. */
   onWatched: ((type: EventType, watchers: number) => void) | undefined = undefined;
 
-  constructor(hashSeed = 0) {
-    this.data = new WatchIndex(hashSeed);
-    this.child = new WatchIndex(hashSeed);
+  readonly #work: WorkMeter;
+
+  constructor(hashSeed = 0, work = new WorkMeter()) {
+    this.#work = work;
+    this.data = new WatchIndex(hashSeed, work);
+    this.child = new WatchIndex(hashSeed, work);
   }
 
   /** The approximate heap usage of all watches. */
@@ -116,7 +120,10 @@ export class WatchTable {
     }
     if (triggered.length === 0) return 0;
     const event: WatchEvent = { type, path: name, zxid, aclId };
-    for (const watcher of triggered) watcher.process(event);
+    for (const watcher of triggered) {
+      this.#work.addText(name.length);
+      watcher.process(event);
+    }
     return triggered.length;
   }
 
