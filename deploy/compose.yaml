@@ -10,7 +10,7 @@ x-environment: &environment
   # Set JOIN_EXISTING_CLUSTER=true after the first start, so that a server that loses its volumes does not vote while empty.
   ZOO_CFG_EXTRA: session.generateSecret=true joinExistingCluster=${JOIN_EXISTING_CLUSTER:-false}
 
-x-server: &server
+x-container: &container
   image: vivarium:1.0.0-rc.2
   restart: unless-stopped
   user: "1000:1000"
@@ -21,7 +21,7 @@ x-server: &server
 
 services:
   zk1:
-    <<: *server
+    <<: *container
     build: ..
     environment:
       <<: *environment
@@ -29,7 +29,7 @@ services:
     ports: ["127.0.0.1:2181:2181"]
     volumes: ["zk1-data:/data", "zk1-log:/datalog"]
   zk2:
-    <<: *server
+    <<: *container
     # zk1 builds the image.
     pull_policy: never
     environment:
@@ -38,13 +38,24 @@ services:
     ports: ["127.0.0.1:2182:2181"]
     volumes: ["zk2-data:/data", "zk2-log:/datalog"]
   zk3:
-    <<: *server
+    <<: *container
     pull_policy: never
     environment:
       <<: *environment
       ZOO_MY_ID: "3"
     ports: ["127.0.0.1:2183:2181"]
     volumes: ["zk3-data:/data", "zk3-log:/datalog"]
+  # The web console and the REST API. It starts only with `--profile console`, and gets none of the servers' volumes.
+  console:
+    <<: *container
+    profiles: [console]
+    pull_policy: never
+    entrypoint: [vivarium, gateway]
+    command: ["zk1:2181,zk2:2181,zk3:2181", --host=0.0.0.0, --port=9998, "--admin=http://zk1:8080/commands"]
+    healthcheck:
+      test: [CMD, wget, --quiet, --output-document=/dev/null, "http://127.0.0.1:9998/healthz"]
+    mem_limit: 512m
+    ports: ["127.0.0.1:9998:9998"]
 
 volumes:
   zk1-data:

@@ -73,6 +73,8 @@ tls:
     only: false
     # The client certificate of the chart's Jobs. Default: the one in secretName.
     jobSecretName: ""
+    # The console's own certificate, from the client CA. All its callers share that identity, so grant it nothing.
+    consoleSecretName: ""
   quorum:
     # Enables TLS between servers, and HTTPS for backups. Use a CA that signs no client certificates.
     secretName: ""
@@ -105,7 +107,7 @@ metrics:
     maxBackupAgeSeconds: 93600
     labels: {}
 
-# The web console and the REST API.
+# The web console and the REST API, in the Deployment NAME-console. With client TLS, set tls.client.consoleSecretName.
 console:
   enabled: false
   # read or write. The REST API can always write; only ACLs restrict it.
@@ -113,6 +115,10 @@ console:
   port: 9998
   # If false, only `kubectl port-forward` reaches the console. If true, the Service NAME-console does too.
   expose: false
+  # Node.js derives the heap limit from the memory limit.
+  resources:
+    requests: { cpu: 50m, memory: 128Mi }
+    limits: { memory: 512Mi }
 
 backup:
   enabled: false

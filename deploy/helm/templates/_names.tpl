@@ -31,7 +31,7 @@ app.kubernetes.io/name: vivarium
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{/* Selects voters and observers, but no Job pods. */}}
+{{/* Selects voters and observers, but neither Job pods nor the console. */}}
 {{- define "vivarium.memberSelector" -}}
 {{ include "vivarium.releaseLabels" . }}
 vivarium.io/member: "true"

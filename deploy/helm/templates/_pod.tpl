@@ -102,12 +102,12 @@ The next two helpers take a list of Secrets. Each entry has a volume name, a pat
   | toJson }}
 {{- end }}
 
-{{/* The port that the Jobs connect to. They prefer TLS, because they send the superuser's password. */}}
-{{- define "vivarium.jobPort" -}}
+{{/* The port that the Jobs and the console connect to. They prefer TLS, because they send passwords. */}}
+{{- define "vivarium.clientPort" -}}
 {{ get (include "vivarium.ports" . | fromJson) (ternary "client" "client-tls" (empty .Values.tls.client.secretName)) }}
 {{- end }}
 
-{{/* The TLS and login options for that port. */}}
+{{/* A Job's TLS and login options for that port. */}}
 {{- define "vivarium.clientArgs" -}}
 {{- if .Values.tls.client.secretName }}
 - --ca=/tls/client/ca.crt
@@ -119,6 +119,14 @@ The next two helpers take a list of Secrets. Each entry has a volume name, a pat
 {{- range .Values.jobs.loginArgs }}
 - {{ quote . }}
 {{- end }}
+{{- end }}
+
+{{/* The URL of a voter's admin server. Arguments: root, ordinal. */}}
+{{- define "vivarium.adminUrl" -}}
+{{- $name := include "vivarium.name" .root }}
+{{- $scheme := ternary "http" "https" (empty .root.Values.tls.quorum.secretName) }}
+{{- $port := (include "vivarium.ports" .root | fromJson).admin }}
+{{- printf "%s://%s-%d.%s-members.%s:%s" $scheme $name .ordinal $name (include "vivarium.domain" .root) $port }}
 {{- end }}
 
 {{/* The metadata of a Job's pod. Its labels match neither a Service nor a PodDisruptionBudget. Arguments: root, component. */}}
@@ -147,8 +155,8 @@ annotations:
 {{- end }}
 {{- end }}
 
-{{/* Jobs run on the same kind of node as the servers, but the rules between pods do not apply to them. */}}
-{{- define "vivarium.jobAffinity" -}}
+{{/* The Jobs and the console run on the same kind of node as the servers, but the rules between pods do not apply to them. */}}
+{{- define "vivarium.nodeAffinity" -}}
 {{- with .Values.affinity.nodeAffinity }}
 affinity:
   nodeAffinity:

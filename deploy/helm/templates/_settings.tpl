@@ -69,21 +69,15 @@ ssl.quorum.keyStore.keyPath: /tls/quorum/tls.key
 ssl.quorum.trustStore.location: /tls/quorum/ca.crt
 admin.portUnification: "true"
 {{- end }}
-{{- if .Values.console.enabled }}
-gateway.port: {{ int .Values.console.port | quote }}
-gateway.console: {{ .Values.console.mode }}
-{{- if .Values.console.expose }}
-gateway.address: 0.0.0.0
-gateway.https: {{ ne .Values.tls.client.secretName "" | quote }}
-{{- end }}
-{{- end }}
 {{- end }}
 
 {{/* All static settings, as a JSON object of strings. `vivarium kubernetes prepare` adds directories and membership. */}}
 {{- define "vivarium.settings" -}}
 {{- $settings := include "vivarium.derivedSettings" . | fromYaml }}
 {{- range $name, $value := include "vivarium.userSettings" . | fromJson }}
+{{- if not (and $.Values.console.enabled (hasPrefix "gateway." $name)) }}
 {{- $_ := set $settings $name $value }}
+{{- end }}
 {{- end }}
 {{- /* The scaling Jobs and the console need these four-letter words. */}}
 {{- $words := get $settings "4lw.commands.whitelist" | nospace | splitList "," }}
@@ -92,6 +86,29 @@ gateway.https: {{ ne .Values.tls.client.secretName "" | quote }}
 {{- $_ := set $settings "4lw.commands.whitelist" ($words | compact | uniq | join ",") }}
 {{- end }}
 {{- omit $settings "reconfigEnabled" "standaloneEnabled" | toJson }}
+{{- end }}
+
+{{/* The console's settings, as a JSON object of strings. It gets only the entries of `settings` that name no server file. */}}
+{{- define "vivarium.consoleSettings" -}}
+{{- $user := include "vivarium.userSettings" . | fromJson }}
+{{- $isHttps := get $user "gateway.https" | default (and .Values.console.expose (ne .Values.tls.client.secretName "") | toString) | lower | eq "true" }}
+{{- $settings := dict }}
+{{- $names := "gateway\\..*|http\\.allowedHosts|jute\\.maxbuffer" }}
+{{- if $isHttps }}
+{{- $names = print $names "|ssl\\.(clientAuth|protocol|enabledProtocols|ciphersuites|crl|ocsp|ocsp\\.responderUrl)" }}
+{{- $settings = dict
+  "client.certReload" "true"
+  "ssl.clientAuth" .Values.tls.client.clientAuth
+  "ssl.keyStore.location" "/tls/console/tls.crt"
+  "ssl.keyStore.keyPath" "/tls/console/tls.key"
+  "ssl.trustStore.location" "/tls/console/ca.crt"
+}}
+{{- if hasKey $user "ssl.crl.location" }}{{ $_ := set $settings "ssl.crl.location" "/tls/console/ca.crl" }}{{ end }}
+{{- end }}
+{{- range $name, $value := $user }}
+{{- if regexMatch (printf "^(%s)$" $names) $name }}{{ $_ := set $settings $name $value }}{{ end }}
+{{- end }}
+{{- set $settings "gateway.https" (toString $isHttps) | toJson }}
 {{- end }}
 
 {{/* The text of zoo.cfg, in the Java Properties syntax. */}}
@@ -104,7 +121,7 @@ gateway.https: {{ ne .Values.tls.client.secretName "" | quote }}
 {{/* The ports that a server listens on, as a JSON object from port name to number. */}}
 {{- define "vivarium.ports" -}}
 {{- $settings := include "vivarium.settings" . | fromJson }}
-{{- $keys := dict "client" "clientPort" "client-tls" "secureClientPort" "admin" "admin.serverPort" "console" "gateway.port" }}
+{{- $keys := dict "client" "clientPort" "client-tls" "secureClientPort" "admin" "admin.serverPort" }}
 {{- $ports := dict "quorum" "2888" "election" "3888" }}
 {{- range $name, $key := $keys }}
 {{- if hasKey $settings $key }}{{ $_ := set $ports $name (get $settings $key) }}{{ end }}

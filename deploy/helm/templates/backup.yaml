@@ -2,11 +2,9 @@
 {{- $backup := .Values.backup }}
 {{- $name := include "vivarium.name" . }}
 {{- $resource := dict "root" . "component" "backup" "suffix" "backup" }}
-{{- $scheme := ternary "http" "https" (empty .Values.tls.quorum.secretName) }}
-{{- $adminPort := (include "vivarium.ports" . | fromJson).admin }}
 {{- $urls := list }}
 {{- range until (int .Values.servers) }}
-{{- $urls = append $urls (printf "%s://%s-%d.%s-members.%s:%s" $scheme $name . $name (include "vivarium.domain" $) $adminPort) }}
+{{- $urls = append $urls (include "vivarium.adminUrl" (dict "root" $ "ordinal" .)) }}
 {{- end }}
 {{- $secrets := list
   (dict "name" "tls-quorum" "path" "/tls/quorum" "key" "ca.crt" "secretName" .Values.tls.quorum.secretName)
@@ -43,7 +41,7 @@ spec:
           serviceAccountName: {{ $name }}-backup
           restartPolicy: Never
           {{- include "vivarium.podDefaults" . | nindent 10 }}
-          {{- include "vivarium.jobAffinity" . | indent 10 }}
+          {{- include "vivarium.nodeAffinity" . | indent 10 }}
           containers:
             - name: backup
               {{- include "vivarium.containerDefaults" (dict "root" . "resources" ($backup.resources | default .Values.resources)) | nindent 14 }}

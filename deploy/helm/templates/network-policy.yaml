@@ -19,12 +19,13 @@ podSelector:
 {{- if .Values.networkPolicy.enabled }}
 {{- $policy := .Values.networkPolicy }}
 {{- $ports := include "vivarium.ports" . | fromJson }}
-{{- $jobs := dict }}
-{{- range $component := list "scale" "test" "backup" }}
-{{- $_ := set $jobs $component (include "vivarium.componentPeer" (dict "root" $ "component" $component) | fromYaml) }}
+{{- $peers := dict }}
+{{- range $component := list "scale" "test" "backup" "console" }}
+{{- $_ := set $peers $component (include "vivarium.componentPeer" (dict "root" $ "component" $component) | fromYaml) }}
 {{- end }}
-{{- $clients := and $policy.clientsFrom (concat $policy.clientsFrom (list $jobs.scale $jobs.test)) }}
-{{- $admins := concat $policy.adminFrom (ternary (list $jobs.backup) (list) .Values.backup.enabled) }}
+{{- $console := ternary (list $peers.console) (list) .Values.console.enabled }}
+{{- $clients := and $policy.clientsFrom (concat $policy.clientsFrom (list $peers.scale $peers.test) $console) }}
+{{- $admins := concat $policy.adminFrom (ternary (list $peers.backup) (list) .Values.backup.enabled) $console }}
 # The kubelet's probes come from the pod's own node, which a NetworkPolicy always admits.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -48,10 +49,24 @@ spec:
     {{- if $admins }}
     {{- include "vivarium.ingressRule" (dict "ports" (pick $ports "admin") "from" $admins) | nindent 4 }}
     {{- end }}
-    {{- if and $ports.console $policy.consoleFrom }}
-    {{- include "vivarium.ingressRule" (dict "ports" (pick $ports "console") "from" $policy.consoleFrom) | nindent 4 }}
-    {{- end }}
     {{- if $policy.quorumFrom }}
     {{- include "vivarium.ingressRule" (dict "ports" (pick $ports "quorum" "election") "from" $policy.quorumFrom) | nindent 4 }}
     {{- end }}
+{{- if .Values.console.enabled }}
+{{- $resource := dict "root" . "component" "console" "suffix" "console" }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "vivarium.metadata" $resource | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "vivarium.selector" $resource | nindent 6 }}
+  policyTypes: [Ingress]
+  {{- if .Values.console.expose }}
+  ingress:
+    {{- include "vivarium.ingressRule" (dict "ports" (list (int .Values.console.port)) "from" $policy.consoleFrom) | nindent 4 }}
+  {{- end }}
+{{- end }}
 {{- end }}

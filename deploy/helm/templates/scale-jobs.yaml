@@ -33,7 +33,7 @@ spec:
       serviceAccountName: {{ include "vivarium.name" $ }}-{{ $phase }}-scale
       restartPolicy: Never
       {{- include "vivarium.podDefaults" $ | nindent 6 }}
-      {{- include "vivarium.jobAffinity" $ | indent 6 }}
+      {{- include "vivarium.nodeAffinity" $ | indent 6 }}
       containers:
         - name: scale
           {{- include "vivarium.containerDefaults" (dict "root" $ "resources" $.Values.jobs.resources) | nindent 10 }}
@@ -46,7 +46,7 @@ spec:
             - --observers={{ int $.Values.observers }}
             - --timeout={{ int $.Values.jobs.timeoutSeconds }}
             - --dns-cache={{ int $.Values.dnsCacheSeconds }}
-            - --port={{ include "vivarium.jobPort" $ }}
+            - --port={{ include "vivarium.clientPort" $ }}
             {{- include "vivarium.clientArgs" $ | indent 12 }}
           env:
             {{- include "vivarium.releaseEnv" $ | nindent 12 }}

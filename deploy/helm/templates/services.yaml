@@ -26,23 +26,7 @@ spec:
   selector:
     {{- include "vivarium.memberSelector" . | nindent 4 }}
   ports:
-    {{- range $name, $port := omit $ports "console" }}
+    {{- range $name, $port := $ports }}
     - name: {{ $name }}
       port: {{ $port }}
     {{- end }}
-{{- if and .Values.console.enabled .Values.console.expose }}
----
-apiVersion: v1
-kind: Service
-metadata:
-  {{- include "vivarium.metadata" (dict "root" . "component" "console" "suffix" "console") | nindent 2 }}
-spec:
-  # Each pod keeps its own console logins.
-  sessionAffinity: ClientIP
-  selector:
-    {{- include "vivarium.memberSelector" . | nindent 4 }}
-  ports:
-    - name: console
-      port: {{ $ports.console }}
-      targetPort: console
-{{- end }}

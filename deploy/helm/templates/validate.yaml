@@ -72,6 +72,37 @@
 {{- if and .Values.console.enabled .Values.console.expose .Values.networkPolicy.enabled (not .Values.networkPolicy.consoleFrom) }}
   {{- fail "console.expose is set, but the NetworkPolicy lets no pod reach the console; list the peers in networkPolicy.consoleFrom" }}
 {{- end }}
+{{- if .Values.console.enabled }}
+  {{- $tls := .Values.tls }}
+  {{- $secret := $tls.client.consoleSecretName }}
+  {{- $consoleSettings := include "vivarium.consoleSettings" . | fromJson }}
+  {{- $advice := "issue a certificate for the console alone, and name its Secret in tls.client.consoleSecretName; see \"Web console\" in docs/operations/kubernetes.md" }}
+  {{- if and (not $secret) (or $tls.client.secretName (eq (get $consoleSettings "gateway.https") "true")) }}
+    {{- fail (print "with TLS, the console needs a Secret of its own, because all its callers share its identity; " $advice) }}
+  {{- end }}
+  {{- /* These checks compare only names. The console's init container checks the certificate itself. */}}
+  {{- $privileged := dict
+    "tls.client.secretName" (list $tls.client.secretName)
+    "tls.client.jobSecretName" (list $tls.client.jobSecretName)
+    "tls.quorum.secretName" (list $tls.quorum.secretName)
+    "the superuser's password" (list (include "vivarium.authSecret" .))
+    "secretName" (list .Values.secretName)
+    "secretSettings" .Values.secretSettings
+    "backup and restore" (list .Values.backup.keySecretName .Values.restore.keySecretName .Values.s3.secretName)
+  }}
+  {{- range $use, $names := $privileged }}
+    {{- if and $secret (has $secret $names) }}
+      {{- fail (printf "the console must not get the Secret %s, which is also used for %s; %s" $secret $use $advice) }}
+    {{- end }}
+  {{- end }}
+  {{- $needsCertificate := get $settings "ssl.clientAuth" | default $tls.client.clientAuth | lower | eq "need" }}
+  {{- if and $needsCertificate $tls.quorum.secretName (eq $tls.quorum.secretName $tls.client.secretName) }}
+    {{- fail "clients and servers share a CA, so the quorum ports would trust the console's certificate; set tls.quorum.secretName to a Secret from another CA" }}
+  {{- end }}
+  {{- if get $consoleSettings "gateway.passAddresses" | lower | eq "true" }}
+    {{- fail "settings.gateway.passAddresses works only in a server's process, and the console has its own; remove the setting" }}
+  {{- end }}
+{{- end }}
 {{- if and .Values.metrics.serviceMonitor.enabled (not $ports.metrics) }}
   {{- fail "metrics.serviceMonitor needs the Prometheus endpoint; restore the default of settings.metricsProvider.className" }}
 {{- end }}

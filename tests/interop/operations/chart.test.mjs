@@ -1,8 +1,8 @@
 // Static checks of the Helm chart. `npm run test:kubernetes` runs it on a cluster.
 
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { parseCommandLine } from "../../../packages/cli/dist/command-line.js";
@@ -11,7 +11,8 @@ import { commands as shellCommands } from "../../../packages/cli/dist/shell/inde
 import { readInvocation } from "../../../packages/cli/dist/shell/invocation.js";
 import { FakeTerminal } from "../../../packages/cli/dist/testing/fake-terminal.js";
 import { allSettings, parseConfig, parseProperties } from "../../../packages/server/dist/config/index.js";
-import { must } from "../lib/command.mjs";
+import { issue, pemOf } from "../../../packages/server/dist/tls/testing/certificates.js";
+import { must, run } from "../lib/command.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { pipProgram } from "../lib/python.mjs";
 import { includeSlow, temporaryDir } from "../lib/suite.mjs";
@@ -31,6 +32,7 @@ const zooCfg = (release) => release.get("ConfigMap", "zk").data["zoo.cfg"];
 const settingsOf = (release) =>
   Object.fromEntries(parseProperties(zooCfg(release)).map(({ key, value }) => [key, value]));
 const voterOf = (release) => podOf(release.get("StatefulSet", "zk"));
+const consoleOf = (release) => podOf(release.get("Deployment", "zk-console"));
 const workloadsOf = (release) => release.resources.filter(podOf);
 
 /** Parses a container's command with its environment variables, without running it. */
@@ -64,7 +66,10 @@ const everything = {
   settings: { secureClientPort: 3281, "admin.serverPort": 9090, "metricsProvider.httpPort": 9141 },
   secretSettings: ["passwords"],
   secretName: "jaas",
-  tls: { client: { secretName: "server", only: true, jobSecretName: "job" }, quorum: { secretName: "quorum" } },
+  tls: {
+    client: { secretName: "server", only: true, jobSecretName: "job", consoleSecretName: "console" },
+    quorum: { secretName: "quorum" },
+  },
   networkPolicy: Object.fromEntries(
     ["clients", "metrics", "admin", "console", "quorum"].map((name) => [`${name}From`, peer(name)]),
   ),
@@ -162,12 +167,14 @@ for (const [name, release] of Object.entries(releases)) {
     }
   });
 
-  test(`${name}: Services and disruption budgets select servers, but no Job`, () => {
+  test(`${name}: Services and disruption budgets select servers, but neither a Job nor the console`, () => {
     for (const workload of workloadsOf(release)) {
       const pod = podOf(workload);
       const isServer = workload.kind === "StatefulSet";
-      for (const service of release.resources.filter(({ kind }) => kind === "Service"))
-        assert.equal(selects(service.spec.selector, pod), isServer, workload.metadata.name);
+      for (const { metadata, spec } of release.resources.filter(({ kind }) => kind === "Service")) {
+        const isExpected = metadata.name === "zk-console" ? workload.kind === "Deployment" : isServer;
+        assert.equal(selects(spec.selector, pod), isExpected, workload.metadata.name);
+      }
       const owners = release.resources.filter(
         ({ kind, spec }) => /StatefulSet|PodDisruptionBudget/.test(kind) && selects(spec.selector.matchLabels, pod),
       );
@@ -178,13 +185,15 @@ for (const [name, release] of Object.entries(releases)) {
     }
   });
 
-  test(`${name}: the NetworkPolicy admits each Job to the port that it uses, and not to the quorum`, () => {
+  test(`${name}: the NetworkPolicy admits each Job and the console to the ports that they use, and not to the quorum`, () => {
     const policy = release.get("NetworkPolicy", "zk");
     assert.ok(selects(policy.spec.podSelector.matchLabels, voterOf(release)));
-    for (const job of workloadsOf(release).filter(({ kind }) => kind !== "StatefulSet")) {
-      const [, port] = /(?:--port=|local:)(\d+)/.exec(podOf(job).spec.containers[0].command.join(" "));
-      assert.ok(admits(policy, podOf(job), Number(port)), job.metadata.name);
-      assert.ok(!admits(policy, podOf(job), 2888), job.metadata.name);
+    for (const workload of workloadsOf(release).filter(({ kind }) => kind !== "StatefulSet")) {
+      const pod = podOf(workload);
+      const pattern = workload.kind === "Deployment" ? /local:(\d+)/g : /(?:--port=|local:)(\d+)/g;
+      const ports = [...pod.spec.containers[0].command.join(" ").matchAll(pattern)].map(([, port]) => Number(port));
+      assert.ok(ports.length > 0 && ports.every((port) => admits(policy, pod, port)), workload.metadata.name);
+      assert.ok(!admits(policy, pod, 2888) && !admits(policy, pod, 3888), workload.metadata.name);
     }
   });
 
@@ -228,7 +237,7 @@ test("the NetworkPolicy opens each port only to its peers", () => {
     [releases.everything, app("clients"), [3281]],
     [releases.everything, app("metrics"), [9141]],
     [releases.everything, app("admin"), [9090]],
-    [releases.everything, app("console"), [9998]],
+    [releases.everything, app("console"), []],
     [releases.everything, app("quorum"), [2888, 3888]],
   ]) {
     const open = ports.filter((port) => admits(release.get("NetworkPolicy", "zk"), pod, port));
@@ -251,6 +260,7 @@ test("scaling, maintenance and backups leave the pod templates unchanged", async
     const [before, after] = [releases.everything, changed].map((release) => podOf(release.get("StatefulSet", name)));
     assert.equal(JSON.stringify(after), JSON.stringify(before));
   }
+  assert.deepEqual(consoleOf(changed), consoleOf(releases.everything));
   assert.equal(changed.get("ConfigMap", "zk").data.maintenance, "zk-1");
   assert.equal(changed.get("Job", "zk-post-scale"), undefined);
   const withObserver = await render({ servers: 1, observers: 1 });
@@ -290,13 +300,146 @@ test("fastFailover is on unless the values turn it off", async () => {
   assert.equal(settingsOf(await render({ settings: { fastFailover: false } })).fastFailover, "false");
 });
 
-test("the console is read-only and local unless it is exposed, and then uses the TLS certificate", () => {
-  const gateway = (release) =>
-    ["port", "console", "address", "https"].map((key) => settingsOf(release)[`gateway.${key}`]);
-  assert.deepEqual(gateway(releases.defaults), [undefined, undefined, undefined, undefined]);
-  assert.deepEqual(gateway(releases.volumes), ["9998", "read", undefined, undefined]);
-  assert.deepEqual(gateway(releases.everything), ["9998", "read", "0.0.0.0", "true"]);
+test("the console is a Deployment that only its own peers reach, and no server runs a gateway", () => {
+  assert.equal(releases.defaults.get("Deployment", "zk-console"), undefined);
+  for (const release of Object.values(releases)) assert.doesNotMatch(zooCfg(release), /^gateway\./m);
+  assert.equal(releases.volumes.get("Service", "zk-console"), undefined);
+  assert.equal(releases.volumes.get("NetworkPolicy", "zk-console").spec.ingress, undefined);
+  const policy = releases.everything.get("NetworkPolicy", "zk-console");
+  const pods = [consoleOf(releases.everything), voterOf(releases.everything)];
+  assert.deepEqual(
+    pods.map((pod) => selects(policy.spec.podSelector.matchLabels, pod)),
+    [true, false],
+  );
+  assert.deepEqual([admits(policy, app("console"), 9998), admits(policy, app("clients"), 9998)], [true, false]);
 });
+
+test("the console gets no key, password or token of the servers and the Jobs", () => {
+  const { metadata, spec } = consoleOf(releases.everything);
+  assert.deepEqual(
+    spec.volumes.map(({ secret }) => [secret.secretName, secret.items?.map(({ key }) => key)]),
+    [
+      ["console", undefined],
+      ["quorum", ["ca.crt"]],
+    ],
+  );
+  assert.doesNotMatch(JSON.stringify(spec), /secretKeyRef|envFrom|--user|"TZ"/);
+  assert.deepEqual([metadata.labels.team, metadata.annotations], [undefined, undefined]);
+  assert.equal(releases.everything.get("ServiceAccount", spec.serviceAccountName).metadata.annotations.note, "d");
+  assert.deepEqual(spec.affinity, everything.affinity);
+  const bound = releases.everything.resources.flatMap(({ subjects = [] }) => subjects.map(({ name }) => name));
+  assert.ok(!bound.includes(spec.serviceAccountName));
+});
+
+const consoleTls = (clientAuth) => ({ client: { secretName: "server", consoleSecretName: "console", clientAuth } });
+for (const [values, expected] of [
+  [{}, "127.0.0.1 http 2181"],
+  [{ expose: true }, "0.0.0.0 http 2181"],
+  [{ tls: consoleTls("need") }, "127.0.0.1 http 2281 certificate checked"],
+  [{ tls: consoleTls("want") }, "127.0.0.1 http 2281"],
+  [{ tls: consoleTls("want"), settings: { "ssl.clientAuth": "need" } }, "127.0.0.1 http 2281 certificate checked"],
+  [{ tls: consoleTls("need"), expose: true }, "0.0.0.0 https 2281 certificate checked"],
+  [{ tls: consoleTls("none"), expose: true }, "0.0.0.0 https 2281 checked"],
+  [{ tls: consoleTls("none"), expose: true, settings: { "gateway.https": false } }, "0.0.0.0 http 2281"],
+]) {
+  test(`the console with ${JSON.stringify(values)}: ${expected}`, async () => {
+    const { expose, ...others } = /** @type {Record<string, unknown>} */ (values);
+    const release = await render({ ...others, console: { enabled: true, expose }, networkPolicy: { enabled: false } });
+    const { initContainers, containers, volumes = [] } = consoleOf(release).spec;
+    const [{ command, livenessProbe }] = containers;
+    const option = (name) => command.find((text) => text.startsWith(`--${name}=`))?.slice(name.length + 3);
+    const scheme = option("set=gateway.https") === "true" ? "https" : "http";
+    const facts = [option("host"), scheme, option("server").split(":")[1]];
+    assert.equal(
+      [...facts, option("cert") && "certificate", initContainers && "checked"].filter(Boolean).join(" "),
+      expected,
+    );
+    assert.equal(livenessProbe.exec.command.at(-1), `${scheme}://127.0.0.1:9998/console/`);
+    if (!initContainers)
+      assert.ok(
+        volumes.every(({ secret }) => secret.items),
+        "a key that is not checked is mounted",
+      );
+  });
+}
+
+test("the console gets the settings for a gateway, which restart no server", async () => {
+  const shared = {
+    "jute.maxbuffer": 4194304,
+    "http.allowedHosts": "zk.example.com",
+    "ssl.crl": true,
+    "ssl.crl.location": "/secrets/crl.pem",
+  };
+  const settings = { ...shared, "gateway.trustedProxies": "10.0.0.0/8" };
+  const [before, release] = await Promise.all([shared, settings].map((it) => render({ ...everything, settings: it })));
+  const overrides = consoleOf(release).spec.containers[0].command.flatMap((text) => {
+    const [, name, value] = /^--set=([^=]+)=(.*)/.exec(text) ?? [];
+    return name === undefined ? [] : [{ name, value }];
+  });
+  assert.deepEqual(parseConfig({ overrides }).warnings, []);
+  const actual = Object.fromEntries(overrides.map(({ name, value }) => [name, value]));
+  assert.deepEqual(
+    Object.keys(settings).map((name) => actual[name]),
+    ["4194304", "zk.example.com", "true", "/tls/console/ca.crl", "10.0.0.0/8"],
+  );
+  assert.deepEqual(voterOf(release), voterOf(before));
+});
+
+test("the console has a memory limit, also with the values of a chart without console.resources", async () => {
+  const limitOf = (release) => consoleOf(release).spec.containers[0].resources.limits.memory;
+  assert.equal(limitOf(releases.volumes), "512Mi");
+  assert.equal(limitOf(await render({ console: { enabled: true, resources: null } })), "1Gi");
+});
+
+const clientCa = issue("client-ca", { isCa: true });
+const quorumCa = issue("quorum-ca", { isCa: true });
+const belowQuorumCa = issue("intermediate", { isCa: true, issuer: quorumCa });
+const superuserBySan = { "ssl.x509.clientCertIdType": "SAN", "ssl.x509.clientCertIdSanMatchType": 2 };
+for (const { title, chain, ca = [clientCa], settings = {}, error } of [
+  { title: "its own certificate", chain: [issue("zk-console", { issuer: clientCa, hosts: ["zk-console"] })] },
+  { title: "a CA bundle with the quorum's CA", chain: [issue("a", { issuer: clientCa })], ca: [clientCa, quorumCa] },
+  {
+    title: "a copy of the servers' certificate",
+    chain: [issue("zk", { issuer: clientCa, hosts: ["*.zk-members.prod.svc.cluster.local"] })],
+    error: /is valid for the server zk-0\./,
+  },
+  { title: "the quorum's CA", chain: [issue("a", { issuer: quorumCa })], error: /trusted on the quorum ports/ },
+  {
+    title: "an intermediate of the quorum's CA in its chain",
+    chain: [issue("a", { issuer: belowQuorumCa }), belowQuorumCa],
+    error: /trusted on the quorum ports/,
+  },
+  {
+    title: "an intermediate of the quorum's CA as the client CA",
+    chain: [issue("a", { issuer: belowQuorumCa })],
+    ca: [belowQuorumCa],
+    error: /trusted on the quorum ports/,
+  },
+  { title: "the superuser's subject", chain: [issue("admin", { issuer: clientCa })], error: /superuser, CN=admin/ },
+  {
+    title: "the superuser's alternative name",
+    chain: [issue("a", { issuer: clientCa, hosts: ["root"] })],
+    settings: { ...superuserBySan, "X509AuthenticationProvider.superUser": "root" },
+    error: /superuser, root/,
+  },
+]) {
+  test(`the console ${error ? "does not start" : "starts"} with ${title}`, async () => {
+    const values = { ...everything, settings: { "X509AuthenticationProvider.superUser": "CN=admin", ...settings } };
+    const [{ command, env }] = consoleOf(await render(values)).spec.initContainers;
+    const root = temporaryDir();
+    const files = { "console/tls.crt": chain, "console/ca.crt": ca, "quorum/ca.crt": [quorumCa] };
+    for (const [file, certificates] of Object.entries(files)) {
+      mkdirSync(dirname(join(root, file)), { recursive: true });
+      writeFileSync(join(root, file), pemOf([], certificates));
+    }
+    const args = command.slice(1).map((text) => text.replace("=/tls/", `=${root}/`));
+    const { code, stderr } = await run(process.execPath, [join(repoDir, "packages/cli/bin/vivarium.js"), ...args], {
+      env: Object.fromEntries(env.map(({ name, value }) => [name, value])),
+    });
+    assert.match(stderr, error ?? /^$/);
+    assert.equal(code, error ? 1 : 0);
+  });
+}
 
 test("TLS-only mode has no plaintext client port, and backups use HTTPS without the quorum's key", () => {
   const settings = settingsOf(releases.everything);
@@ -391,6 +534,19 @@ for (const [values, error] of [
   [{ tls: { client: { only: true } } }, /set tls\.client\.secretName/],
   [{ tls: everything.tls, settings: { clientPort: 2181 } }, /opens a plaintext port/],
   [{ console: { enabled: true, expose: true } }, /networkPolicy\.consoleFrom/],
+  [{ console: { enabled: true }, tls: { client: { secretName: "server" } } }, /needs a Secret of its own/],
+  [{ console: { enabled: true }, settings: { "gateway.https": true } }, /needs a Secret of its own/],
+  [{ console: { enabled: true }, settings: { "gateway.passAddresses": true } }, /only in a server's process/],
+  [{ console: { enabled: true }, tls: { ...consoleTls("need"), quorum: { secretName: "server" } } }, /share a CA/],
+  ...["server", "job", "quorum", "zk-auth", "jaas", "passwords"].map((consoleSecretName) => [
+    {
+      console: { enabled: true },
+      secretName: "jaas",
+      secretSettings: ["passwords"],
+      tls: { ...everything.tls, client: { ...everything.tls.client, consoleSecretName } },
+    },
+    /the console must not get the Secret/,
+  ]),
   [{ backup: { enabled: true } }, /backup needs one destination/],
   [{ restore: { existingClaim: "backups" } }, /restore\.from is empty/],
   [{ restore: { from: "old" } }, /restore needs one source/],

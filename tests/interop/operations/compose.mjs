@@ -2,6 +2,8 @@
 // each service's environment on loopback ports.
 
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
@@ -12,7 +14,8 @@ import { repoDir } from "../lib/paths.mjs";
 const deploy = join(repoDir, "deploy");
 
 export async function compose(dir) {
-  const { services } = parse(readFileSync(join(deploy, "compose.yaml"), "utf8"), { merge: true });
+  const file = parse(readFileSync(join(deploy, "compose.yaml"), "utf8"), { merge: true });
+  const { console: gateway, ...services } = file.services;
   const dockerfile = readFileSync(join(repoDir, "Dockerfile"), "utf8");
   const [healthCheck, ...healthCheckArgs] = JSON.parse(/^HEALTHCHECK .* CMD (.*)$/m.exec(dockerfile)[1]);
   symlinkSync(join(repoDir, "packages", "cli", "bin", "vivarium.js"), join(dir, "vivarium"));
@@ -58,6 +61,8 @@ export async function compose(dir) {
     assert.equal(await first.isHealthy(), true);
     assert.match((await first.exec("zkCleanup.sh", "-n", "3")).stderr, /Files deleted: 0/);
 
+    await checkConsole(gateway, addresses, dir);
+
     await shell(first, "reconfig", "-remove", "3");
     await first.exec("zkServer.sh", "stop");
     await first.start({ ZOO_MAX_CLIENT_CNXNS: "77", ZOO_IO_THREADS: "1" });
@@ -68,5 +73,22 @@ export async function compose(dir) {
     assert.deepEqual(conf.match(/^server\.\d/gm), ["server.1", "server.2"], "the reconfigured membership is kept");
   } finally {
     await Promise.all(containers.map(({ exec }) => exec("zkServer.sh", "stop")));
+  }
+}
+
+/** Runs the console's command, and checks that it finds the servers. */
+async function checkConsole({ entrypoint: [program, ...args], command }, addresses, dir) {
+  const onLoopback = (text) =>
+    text
+      .replaceAll(/(\w+):2181/g, (_, name) => `127.0.0.1:${addresses[name].port}`)
+      .replace("0.0.0.0", "127.0.0.1")
+      .replace("9998", "0");
+  const child = spawn(join(dir, program), [...args, ...command.map(onLoopback)], { stdio: ["ignore", "pipe", "ignore"] });
+  try {
+    const [url] = await once(child.stdout, "data", { signal: AbortSignal.timeout(120_000) });
+    const response = await fetch(`${String(url).trim()}v1/ensemble`);
+    assert.equal((await response.text()).match(/"isServing":true/g)?.length, 3);
+  } finally {
+    child.kill();
   }
 }

@@ -12,7 +12,8 @@ const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 
 export async function unit() {
   await needPrograms(["systemd-analyze"], ["systemd"]);
-  const { stderr } = await must("systemd-analyze", ["verify", join(deploy, "vivarium.service")]);
+  const units = ["vivarium.service", "vivarium-gateway.service"].map((name) => join(deploy, name));
+  const { stderr } = await must("systemd-analyze", ["verify", ...units]);
   // systemd-analyze only warns about unknown directives.
   assert.doesNotMatch(stderr, /vivarium/);
 }

@@ -60,6 +60,12 @@ export class Namespace {
     return [...this.#servers.values()].sort((a, b) => a.name.localeCompare(b.name));
   }
 
+  /** The pods of the console. */
+  async consoles(): Promise<Pod[]> {
+    const json = await this.kubectl("get", "pods", "--selector=app.kubernetes.io/component=console", "--output=json");
+    return (JSON.parse(json).items as PodResource[]).map((pod) => podOf(pod, "console"));
+  }
+
   async create(): Promise<void> {
     await this.kubectl("create", "namespace", this.name);
     this.#isCreated = true;
@@ -76,7 +82,7 @@ export class Namespace {
       this.#followLogs(object);
       if (object.metadata.labels?.["vivarium.io/member"] !== "true") return;
       if (type === "DELETED") this.#servers.delete(object.metadata.name);
-      else this.#servers.set(object.metadata.name, podOf(object));
+      else this.#servers.set(object.metadata.name, podOf(object, "vivarium"));
       this.onServersChanged();
     });
   }
@@ -175,16 +181,16 @@ export class Namespace {
   }
 }
 
-function podOf({ metadata, spec, status }: PodResource): Pod {
-  const server = status.containerStatuses?.find(({ name }) => name === "vivarium");
+function podOf({ metadata, spec, status }: PodResource, containerName: string): Pod {
+  const container = status.containerStatuses?.find(({ name }) => name === containerName);
   return {
     name: metadata.name,
     uid: metadata.uid,
     ip: status.podIP,
     node: spec.nodeName,
-    containerId: server?.containerID?.replace(/^.*\//, ""),
-    restarts: server?.restartCount ?? 0,
-    lastExitReason: server?.lastState?.terminated?.reason,
+    containerId: container?.containerID?.replace(/^.*\//, ""),
+    restarts: container?.restartCount ?? 0,
+    lastExitReason: container?.lastState?.terminated?.reason,
     isReady: status.conditions?.some(({ type, status }) => type === "Ready" && status === "True") ?? false,
     isTerminating: metadata.deletionTimestamp !== undefined,
   };

@@ -117,15 +117,21 @@ export class Release {
     return leader;
   }
 
+  /** Returns the superuser's credentials, as "super:PASSWORD". */
+  async superuser(): Promise<string> {
+    const encoded = await this.#namespace.kubectl("get", "secret", `${this.name}-auth`, "-o=jsonpath={.data.password}");
+    return `super:${Buffer.from(encoded, "base64")}`;
+  }
+
   async moveLeader(ordinal: number): Promise<void> {
     const pod = this.podName(ordinal);
     if ((await this.waitForLeader()) === pod) return;
-    const encoded = await this.#namespace.kubectl("get", "secret", `${this.name}-auth`, "-o=jsonpath={.data.password}");
+    const input = await this.superuser();
     const command = ["vivarium", "member", "move-leader", String(ordinal + 1), "--server", this.address(pod)];
     const exec = ["exec", "--stdin", "client", "--", "sh", "-c", 'VIVARIUM_AUTH=$(cat) "$@"', "sh", ...command];
     const transfer = async () => {
       try {
-        await this.#namespace.run("kubectl", exec, { input: `super:${Buffer.from(encoded, "base64")}` });
+        await this.#namespace.run("kubectl", exec, { input });
         return [];
       } catch (error) {
         // The command first queries the successor by name, and DNS may still have the address of a replaced pod.
@@ -138,8 +144,8 @@ export class Release {
   }
 
   /** Returns an agent that can inject faults into a pod. The first call for a node takes a few seconds. */
-  async nodeAgent(pod: string): Promise<AgentClient> {
-    const nodeName = this.pod(pod).node ?? "";
+  async nodeAgent(pod: string | Pod): Promise<AgentClient> {
+    const nodeName = (typeof pod === "string" ? this.pod(pod) : pod).node ?? "";
     const securityContext = {
       runAsUser: 0,
       capabilities: { add: ["NET_ADMIN", "NET_RAW", "SYS_ADMIN", "SYS_CHROOT", "SYS_PTRACE"] },

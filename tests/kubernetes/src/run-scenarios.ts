@@ -4,6 +4,7 @@ import { type Environment, Namespace } from "./namespace.ts";
 import type { LeaderChoice, ScenarioResult } from "./results.ts";
 import { backupToS3, backupToVolume } from "./scenarios/backup.ts";
 import { certificates } from "./scenarios/certificates.ts";
+import { consoleWithoutTls, consoleWithTls } from "./scenarios/console.ts";
 import { dnsCache } from "./scenarios/dns-cache.ts";
 import {
   allVolumesLost,
@@ -36,6 +37,8 @@ export const SCENARIOS: readonly Scenario[] = [
   scaledByHand,
   backupToS3,
   backupToVolume,
+  consoleWithTls,
+  consoleWithoutTls,
   rollback,
   observers,
   allVolumesLost,

@@ -9,7 +9,7 @@ metadata:
 spec:
   restartPolicy: Never
   {{- include "vivarium.podDefaults" . | nindent 2 }}
-  {{- include "vivarium.jobAffinity" . | indent 2 }}
+  {{- include "vivarium.nodeAffinity" . | indent 2 }}
   containers:
     - name: test
       {{- include "vivarium.containerDefaults" (dict "root" . "resources" .Values.jobs.resources) | nindent 6 }}
@@ -17,7 +17,7 @@ spec:
         - vivarium
         - shell
         - --waitforconnection
-        - --server={{ include "vivarium.name" . }}.{{ include "vivarium.domain" . }}:{{ include "vivarium.jobPort" . }}
+        - --server={{ include "vivarium.name" . }}.{{ include "vivarium.domain" . }}:{{ include "vivarium.clientPort" . }}
         {{- include "vivarium.clientArgs" . | indent 8 }}
         - sync
         - /

@@ -1,5 +1,5 @@
 import { Option } from "commander";
-import { integerOption, type LazyCommand } from "../command-line.ts";
+import { integerOption, type LazyCommand, repeatableOption } from "../command-line.ts";
 import { authFileOption, identityOptions } from "./shared-options.ts";
 
 /** The options that name a release's pods. Read them with `readRelease`. */
@@ -81,6 +81,25 @@ function definePodCommands(kubernetes: LazyCommand): void {
       page: "operations/kubernetes",
     })
     .handler(async () => (await import("../commands/kubernetes/start-command.ts")).startCommand);
+  kubernetes
+    .command("check-console")
+    .summary("Check the console's certificate (init container)")
+    .description(
+      "Fail if the certificate is valid for a server's host name, is trusted on the quorum ports, or identifies the superuser. All callers of the console share its identity.",
+    )
+    .addOptions(
+      ...releaseOptions(),
+      new Option("--cert <file>", "The console's certificate in PEM format").makeOptionMandatory(),
+      new Option("--ca <file>", "CA certificates of the client port"),
+      new Option("--quorum-ca <file>", "CA certificates of the quorum ports"),
+      repeatableOption("--set <name=value>", "The servers' X509AuthenticationProvider.superUser or ssl.x509.* setting"),
+    )
+    .epilog({
+      examples: ["vivarium kubernetes check-console --name zk --namespace default --cert tls.crt"],
+      exitCodes: "0 the console may start, 1 it may not, 2 invalid arguments",
+      page: "operations/kubernetes",
+    })
+    .handler(async () => (await import("../commands/kubernetes/check-console-command.ts")).checkConsoleCommand);
 }
 
 function defineScaleCommand(kubernetes: LazyCommand): void {

@@ -43,9 +43,7 @@ export async function buildAuth({ config, environment, logger }: BuildAuthOption
   }
   if (config.hasEnsembleScheme) providers.push(new EnsembleProvider(config.ensembleNames ?? []));
   if (config.hasKeyScheme) providers.push(new KeyProvider());
-  if (config.x509AuthEnabled) {
-    providers.push(new X509Provider({ superUser: config.x509SuperUser, alternativeName: alternativeNameRule(config) }));
-  }
+  if (config.x509AuthEnabled) providers.push(x509ProviderOf(config));
   if (config.tokens.keys !== undefined) {
     const { TokenProvider } = await import("./token-provider.ts");
     providers.push(await TokenProvider.open(config, { clock: environment.clock, logger }));
@@ -70,6 +68,11 @@ async function openLogins(login: SaslLogin, options: { config: ServerConfig; ran
     const key = `section ${saslServerSection}`;
     throw new ConfigError([{ file, line: undefined, key, message: error.message, hint }]);
   }
+}
+
+/** The provider that maps a client certificate to its identities under these settings. */
+export function x509ProviderOf(config: ServerConfig): X509Provider {
+  return new X509Provider({ superUser: config.x509SuperUser, alternativeName: alternativeNameRule(config) });
 }
 
 function alternativeNameRule(config: ServerConfig): AlternativeNameRule | null {

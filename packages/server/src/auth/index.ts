@@ -2,7 +2,7 @@
 export type { AuditTrail } from "./audit/audit-trail.ts";
 export type { AuditedRequest } from "./audit/audited-write.ts";
 export { NO_AUDIT, openAudit } from "./audit/open-audit.ts";
-export { type BuildAuthOptions, buildAuth, type ServerAuth } from "./build-auth.ts";
+export { type BuildAuthOptions, buildAuth, type ServerAuth, x509ProviderOf } from "./build-auth.ts";
 export { CredentialExpiry } from "./credential-expiry.ts";
 export { IpProvider, ipId } from "./ip-provider.ts";
 export type { AuthProviderModule } from "./load-auth-providers.ts";

@@ -2,6 +2,7 @@
  * TLS for a server's client, quorum and HTTP ports. Import this module lazily, so that a server without TLS does not
  * load it.
  */
+export { certificateNames } from "./certificate-names.ts";
 export { certificateOf } from "./client-certificate.ts";
 export { type ClientTlsOptions, openClientTls } from "./client-tls.ts";
 export { Https } from "./https.ts";

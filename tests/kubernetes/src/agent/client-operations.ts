@@ -2,6 +2,9 @@
 import { randomBytes } from "node:crypto";
 import { resolve4 } from "node:dns/promises";
 import { once } from "node:events";
+import { request as requestHttp } from "node:http";
+import { request as requestHttps } from "node:https";
+import { text as readText } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import {
   ConnectionLossError,
@@ -20,6 +23,17 @@ import { type WriterOptions, Writers } from "./writers.ts";
 
 const BULK_ZNODE_BYTES = 16 * 1024;
 const CONCURRENCY = 64;
+
+export interface HttpOptions {
+  readonly method?: string;
+  readonly headers?: Record<string, string>;
+  /** "user:password" for Basic authentication. */
+  readonly auth?: string;
+  readonly body?: string;
+  readonly ca?: string;
+  readonly cert?: string;
+  readonly key?: string;
+}
 
 let servers: Readonly<Record<string, string>> = {};
 let writers: Writers | undefined;
@@ -200,6 +214,14 @@ export const clientOperations = {
     } finally {
       socket.destroy();
     }
+  },
+
+  /** Sends an HTTP or HTTPS request on a new connection. */
+  async http(url: string, { body, ...options }: HttpOptions): Promise<{ status: number; body: string }> {
+    const send = url.startsWith("https:") ? requestHttps : requestHttp;
+    const request = send(url, { ...options, agent: false, signal: AbortSignal.timeout(30_000) });
+    const [response] = await once(request.end(body), "response");
+    return { status: response.statusCode, body: await readText(response) };
   },
 
   /** Tells whether cluster DNS has an address for a fully qualified name. */

@@ -1,8 +1,5 @@
-import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { issueCertificates, type KeyPair, tlsSecret } from "../issue-certificates.ts";
 import type { Scenario } from "../testbed.ts";
 import { waitFor } from "../wait-for.ts";
 import { rollingUpdate } from "./restarts.ts";
@@ -17,15 +14,8 @@ export const certificates: Scenario = {
   async run(testbed) {
     const { release, namespace, agent } = testbed;
     const names = [release.name, `*.${release.name}-members.${namespace.name}.svc.cluster.local`];
-    const { ca, first, renewed } = issueCertificates(names);
-    const store = ({ cert, key }: KeyPair) =>
-      namespace.apply({
-        apiVersion: "v1",
-        kind: "Secret",
-        type: "kubernetes.io/tls",
-        metadata: { name: "tls" },
-        stringData: { "ca.crt": ca, "tls.crt": cert, "tls.key": key },
-      });
+    const { ca, first, renewed } = issueCertificates({ first: names, renewed: names });
+    const store = (pair: KeyPair) => namespace.apply(tlsSecret("tls", ca, pair));
     const waitUntilServed = ({ cert }: KeyPair) =>
       waitFor("all servers to present the certificate", () => checkServed(new X509Certificate(cert).serialNumber), {
         intervalMs: 2000,
@@ -65,30 +55,3 @@ export const certificates: Scenario = {
     await testbed.checkAllWrites();
   },
 };
-
-interface KeyPair {
-  readonly cert: string;
-  readonly key: string;
-}
-
-function issueCertificates(names: readonly string[]): { ca: string; first: KeyPair; renewed: KeyPair } {
-  const folder = mkdtempSync(join(tmpdir(), "vivarium-certificates-"));
-  const issue = (name: string, ...options: string[]): KeyPair => {
-    const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=${name}`.split(" ");
-    const files = ["-keyout", `${name}.key`, "-out", `${name}.crt`];
-    execFileSync("openssl", [...request, ...files, ...options], { cwd: folder, stdio: "pipe" });
-    const read = (extension: string) => readFileSync(join(folder, `${name}.${extension}`), "utf8");
-    return { cert: read("crt"), key: read("key") };
-  };
-  const extensions = [
-    "basicConstraints=critical,CA:FALSE",
-    "extendedKeyUsage=serverAuth,clientAuth",
-    `subjectAltName=${names.map((name) => `DNS:${name}`).join()}`,
-  ];
-  const signed = ["-CA", "ca.crt", "-CAkey", "ca.key", ...extensions.flatMap((extension) => ["-addext", extension])];
-  try {
-    return { ca: issue("ca").cert, first: issue("first", ...signed), renewed: issue("renewed", ...signed) };
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
-}

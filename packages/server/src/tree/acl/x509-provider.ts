@@ -36,7 +36,11 @@ export class X509Provider implements AuthProvider {
   }
 
   authenticate(_auth: Uint8Array, { certificate }: AuthContext): Id[] | undefined {
-    if (!certificate) return undefined;
+    return certificate ? this.idsOf(certificate) : undefined;
+  }
+
+  /** Returns the identities of a trusted certificate, or undefined if it has no name that can serve as its ID. */
+  idsOf(certificate: CertificateNames): Id[] | undefined {
     const { superUser, alternativeName } = this.#options;
     const id = alternativeName === null ? certificate.subject : idInNames(certificate, alternativeName);
     if (id === undefined) return undefined;
