@@ -115,7 +115,7 @@ const MAX_SPARE_DESCRIPTORS = Number.POSITIVE_INFINITY;
  */
 const SESSIONS_OVER_TCP = 16;
 const SHARED_IDENTITY_WARNING =
-  "gateway: the gateway connects with credentials or Java TLS stores, and every HTTP caller has the permissions of any identity in them. Grant that identity only what anonymous callers may do, or run the gateway in the server's process";
+  "gateway: the gateway connects with credentials or Java TLS stores, and every HTTP caller has the permissions of any identity in them. Grant that identity only what anonymous callers may do. Never use a server's certificate or an administrator's credentials";
 
 /**
  * How long an idle connection stays open. It is longer than the idle timeout of common proxies, which could otherwise
