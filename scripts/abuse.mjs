@@ -1,5 +1,4 @@
-// `npm run abuse -- --seconds 600 [--ensemble]`: runs all resource-exhaustion attacks at once against a server with a
-// full data tree and a memory limit. With `--http`, it sends generated HTTP requests to servers with a small heap.
+// `npm run abuse -- --seconds 1200`: attacks the leader of three servers. See docs/internals/testing.md#abuse-test.
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { realpathSync } from "node:fs";
@@ -8,27 +7,40 @@ import { parseArgs } from "node:util";
 import { nodeBinary } from "./node-versions.mjs";
 import { setup } from "./setup.mjs";
 
-const USAGE = `usage: npm run abuse -- [--seconds 600] [--limit-mb 512] [--deadline-seconds 10] [--node VERSION]
-                        [--ensemble | --http [--seed N] [--shape JSON]]`;
+const USAGE = `usage: npm run abuse -- [--seconds 1200] [--only single,memory,http] [--attack REGEXP] [--list]
+                        [--turn-ms 1000] [--limit-mb 512] [--deadline-seconds 60] [--node VERSION]
+                        [--seed N] [--shape JSON]
+
+  single  One attack at a time. Each runs at least once, however long that takes. --attack selects them by name.
+  memory  All attacks on memory at once, with a full tree and a paused follower.
+  http    Generated HTTP requests. --seed and --shape select them.`;
+/** How the parts divide the time. */
+const WEIGHTS = { single: 4, memory: 1, http: 1 };
 const { values } = parseArgs({
   options: {
-    seconds: { type: "string", default: "600" },
+    seconds: { type: "string" },
+    only: { type: "string" },
+    attack: { type: "string" },
+    list: { type: "boolean" },
+    "turn-ms": { type: "string", default: "1000" },
     "limit-mb": { type: "string", default: "512" },
-    "deadline-seconds": { type: "string", default: "10" },
-    ensemble: { type: "boolean", default: false },
-    http: { type: "boolean", default: false },
+    "deadline-seconds": { type: "string", default: "60" },
     seed: { type: "string" },
     shape: { type: "string" },
     node: { type: "string" },
     help: { type: "boolean" },
   },
 });
-const seconds = Number(values.seconds);
-const limitMb = Number(values["limit-mb"]);
-const deadlineMs = 1000 * Number(values["deadline-seconds"]);
+const parts = (values.only ?? (values.attack ? "single" : values.shape ? "http" : "single,memory,http")).split(",");
+const seconds = Number(values.seconds ?? (values.attack ? 1 : 1200));
+const limits = {
+  turnLimitMs: Number(values["turn-ms"]),
+  limitBytes: Number(values["limit-mb"]) * 2 ** 20,
+  deadlineMs: 1000 * Number(values["deadline-seconds"]),
+};
 const seed = Number(values.seed ?? randomInt(2 ** 31));
-const hasConflict = values.http ? values.ensemble : (values.seed ?? values.shape) !== undefined;
-if (values.help || hasConflict || !(seconds > 0 && deadlineMs > 0 && limitMb > 0 && Number.isInteger(seed))) {
+const arePositive = [seconds, ...Object.values(limits)].every((value) => value > 0);
+if (values.help || !arePositive || !Number.isInteger(seed) || !parts.every((part) => Object.hasOwn(WEIGHTS, part))) {
   console.log(USAGE);
   process.exit(values.help ? 0 : 2);
 }
@@ -38,29 +50,37 @@ const node = values.node === undefined ? process.execPath : nodeBinary(values.no
 if (realpathSync(node) !== realpathSync(process.execPath)) {
   process.exit(spawnSync(node, process.argv.slice(1), { stdio: "inherit" }).status ?? 1);
 }
-const { parseRestrictions, runAbuseTest, runHttpAbuseTest } = await import("../tests/fault-injection/dist/index.js");
-const options = { seconds, limitBytes: limitMb * 2 ** 20, deadlineMs, onProgress: (line) => console.log(`  ${line}`) };
-
-try {
-  await (values.http ? attackHttpPorts() : attackFullServer());
-} catch (error) {
-  console.error(`abuse: FAILED\n${error.message}`);
-  process.exit(1);
+const tests = await import("../tests/fault-injection/dist/index.js");
+const attacks = () => tests.selectAttacks(new RegExp(values.attack ?? ""));
+if (values.list) {
+  for (const { name } of attacks()) console.log(name);
+  process.exit(0);
 }
+const runners = {
+  single: (options) => tests.runSingleAttacks(attacks(), options),
+  memory: tests.runMemoryAttacks,
+  http: (options) =>
+    tests.runHttpAttacks({ ...options, seed, restrictions: tests.parseRestrictions(values.shape ?? "{}") }),
+};
 
-async function attackHttpPorts() {
-  console.log(`abuse: ${seconds} s of generated HTTP requests on Node.js ${process.versions.node}, seed ${seed}`);
-  await runHttpAbuseTest({ ...options, seed, restrictions: parseRestrictions(values.shape ?? "{}") });
-}
-
-async function attackFullServer() {
-  console.log(`abuse: ${seconds} s against ${values.ensemble ? "a leader" : "a standalone server"} with ${limitMb} MB`);
-  const report = await runAbuseTest({ ...options, isEnsemble: values.ensemble });
-  const peaks = report.peakResidentBytes.map((bytes) => `${Math.round(bytes / 2 ** 20)} MB`);
-  console.log(`peak resident memory  ${peaks.join(", ")}`);
-  console.log(`consumers shed        ${report.shed}`);
-  console.log(`server log lines      ${report.logLines}`);
-  for (const { name, rounds, longestMs } of report.served) {
-    console.log(`${name}: ${rounds} rounds without an error, longest ${longestMs.toFixed(0)} ms`);
+const totalWeight = parts.reduce((sum, part) => sum + WEIGHTS[part], 0);
+const failed = [];
+let longest = tests.NO_TURN;
+for (const part of parts) {
+  const options = { ...limits, seconds: Math.ceil((seconds * WEIGHTS[part]) / totalWeight) };
+  console.log(
+    `abuse: ${part}, ${options.seconds} s on Node.js ${process.versions.node}${part === "http" ? `, seed ${seed}` : ""}`,
+  );
+  try {
+    const turn = await runners[part]({ ...options, onProgress: (line) => console.log(`  ${line}`) });
+    longest = tests.longerTurn(longest, turn);
+  } catch (error) {
+    console.error(error.message);
+    failed.push(part);
   }
 }
+if (failed.length > 0) {
+  console.error(`abuse: FAILED (${failed.join(", ")})`);
+  process.exit(1);
+}
+console.log(`abuse: no election; the longest turn took ${tests.describeTurn(longest)}`);

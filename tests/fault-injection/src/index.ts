@@ -1,7 +1,9 @@
 // Fault-injection tests against real server processes: crashes, malformed input and resource exhaustion.
+export { describeTurn, longerTurn, NO_TURN } from "./abuse/attacked-ensemble.ts";
 export { parseRestrictions } from "./abuse/http-grammar.ts";
-export { runAbuseTest } from "./abuse/run-abuse-test.ts";
-export { runHttpAbuseTest } from "./abuse/run-http-abuse-test.ts";
+export { runHttpAttacks } from "./abuse/run-http-attacks.ts";
+export { runMemoryAttacks } from "./abuse/run-memory-attacks.ts";
+export { runSingleAttacks, selectAttacks } from "./abuse/run-single-attacks.ts";
 export { runBackupCrashTest } from "./crash/backup-crash.ts";
 export { runEnsembleCrashTest } from "./crash/ensemble-crash.ts";
 export { createWriters } from "./crash/harness.ts";

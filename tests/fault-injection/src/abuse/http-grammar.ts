@@ -7,7 +7,7 @@
  */
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { pick } from "../fuzz/mutations.ts";
-import { LARGE_NODE } from "./attacks.ts";
+import { LARGE_NODE } from "./well-behaved-clients.ts";
 
 /** The only znode that generated requests may change. */
 export const WRITABLE_NODE = "/abuse/writable";

@@ -4,14 +4,20 @@ import http from "node:http";
 import https from "node:https";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import { createSecureContext } from "node:tls";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { auth, getData, type Request, setData } from "@vivarium/test-support";
 import { CheckingClient } from "@vivarium/test-support/processes";
 import { certificates } from "../fuzz/certificates.ts";
-import { LARGE_NODE, type Target } from "./attacks.ts";
+import type { Target } from "./attacker.ts";
 
 /** The size of the znode "/good", which these clients read and write. */
 export const GOOD_BYTES = 100_000;
+/** A znode that these clients and the attackers read. */
+export const LARGE_NODE = "/abuse/large";
+export const LARGE_BYTES = 1_000_000;
+
+const secureContext = createSecureContext(certificates("bob"));
 
 interface Workload {
   readonly name: string;
@@ -27,12 +33,13 @@ export interface WellBehavedClient extends Workload {
 /** @param client a session that stays open */
 export function wellBehavedClients(
   client: CheckingClient,
-  { port, adminPort, gatewayPort, metricsPort, tls = false }: Target,
+  { port, securePort, adminPort, gatewayPort, metricsPort, tls }: Target,
   deadlineMs: number,
 ): WellBehavedClient[] {
   const data = new Uint8Array(GOOD_BYTES);
   const login = { Authorization: `Basic ${btoa("alice:secret")}` };
   const scheme = tls ? "https" : "http";
+  const address = tls ? { port: securePort, tls: certificates("bob") } : { port };
   const workloads: Workload[] = [
     {
       name: "long-lived session",
@@ -47,7 +54,7 @@ export function wellBehavedClients(
     {
       name: "new session with a login",
       async round() {
-        const fresh = await CheckingClient.connect({ port, sessionTimeoutMs: deadlineMs });
+        const fresh = await CheckingClient.connect({ ...address, sessionTimeoutMs: deadlineMs });
         try {
           // Send the auth request first. Its reply has zxid 0, which would fail the client's zxid order check after
           // another reply.
@@ -59,7 +66,7 @@ export function wellBehavedClients(
     },
     ...httpClients("/livez", `${scheme}://127.0.0.1:${adminPort}/livez`, {}),
     ...httpClients("gateway login", `${scheme}://127.0.0.1:${gatewayPort}/v1/nodes/good`, login),
-    ...(metricsPort === undefined ? [] : httpClients("/metrics", `http://127.0.0.1:${metricsPort}/metrics`, {})),
+    ...httpClients("/metrics", `http://127.0.0.1:${metricsPort}/metrics`, {}),
   ];
   return workloads.map((workload) => ({ ...workload, rounds: 0, longestMs: 0 }));
 }
@@ -67,9 +74,8 @@ export function wellBehavedClients(
 /** One client reuses its connection. The other passes through the port's accept queue each time, as a probe does. */
 function httpClients(name: string, url: string, headers: Record<string, string>): Workload[] {
   const { get, Agent } = url.startsWith("https:") ? https : http;
-  const { ca } = certificates("server");
   return [true, false].map((keepAlive) => {
-    const options = { headers, ca, servername: "localhost", agent: new Agent({ keepAlive }) };
+    const options = { headers, secureContext, servername: "localhost", agent: new Agent({ keepAlive }) };
     return {
       name: keepAlive ? name : `${name} on a new connection`,
       async round() {

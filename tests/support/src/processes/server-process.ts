@@ -141,6 +141,16 @@ export class ServerProcess {
     return this.#statusBytes("VmHWM");
   }
 
+  /** How long the main thread has run, and has waited for a core. Undefined if that is unavailable. */
+  get mainThreadTimes(): { readonly cpuMs: number; readonly runnableMs: number } | undefined {
+    try {
+      const [cpuNs, runnableNs] = readFileSync(`/proc/${this.#child.pid}/schedstat`, "utf8").split(" ");
+      return { cpuMs: Number(cpuNs) / 1e6, runnableMs: Number(runnableNs) / 1e6 };
+    } catch {
+      return undefined;
+    }
+  }
+
   #statusBytes(field: string): number | undefined {
     try {
       const status = readFileSync(`/proc/${this.#child.pid}/status`, "utf8");

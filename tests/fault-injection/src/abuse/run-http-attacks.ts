@@ -1,20 +1,29 @@
-import { EventEmitter, once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Perms } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { auth, create, setACL } from "@vivarium/test-support";
-import { CheckingClient, freePort, ServerProcess, type Settings } from "@vivarium/test-support/processes";
-import { stores } from "../fuzz/certificates.ts";
-import { LARGE_BYTES, LARGE_NODE, type Target } from "./attacks.ts";
+import { CheckingClient, type Settings } from "@vivarium/test-support/processes";
+import {
+  type AbuseOptions,
+  AttackedEnsemble,
+  describeTurn,
+  longerTurn,
+  NO_TURN,
+  type Turn,
+  untilConclusive,
+} from "./attacked-ensemble.ts";
 import { HttpAttack } from "./http-attack.ts";
 import { drawShape, type Restrictions, type Shape, WRITABLE_NODE } from "./http-grammar.ts";
-import { checkPeakMemory, megabytes, metricsOf } from "./server-memory.ts";
+import { megabytes, metricsOf } from "./server-memory.ts";
 import { SocketOpener } from "./socket-opener.ts";
-import { expectOk, GOOD_BYTES, runClientRound, wellBehavedClients } from "./well-behaved-clients.ts";
+import {
+  expectOk,
+  GOOD_BYTES,
+  LARGE_BYTES,
+  LARGE_NODE,
+  runClientRound,
+  wellBehavedClients,
+} from "./well-behaved-clients.ts";
 
 const HEAP_MB = 128;
 const BUDGET_BYTES = 32 << 20;
@@ -41,42 +50,43 @@ const FLOOD: Effort = { connections: 300, bytesPerConnection: 50_000, sendMs: 20
 const RETRY: Effort = { connections: 4, bytesPerConnection: 300_000, sendMs: 2000 };
 const FULL: Effort = { connections: 120, bytesPerConnection: 1_000_000, sendMs: 15_000 };
 
-export interface HttpAbuseOptions {
-  readonly seconds: number;
+export interface HttpAbuseOptions extends AbuseOptions {
   readonly seed: number;
   readonly restrictions: Restrictions;
-  readonly limitBytes: number;
-  /** A well-behaved client that waits longer than this has lost service. */
-  readonly deadlineMs: number;
-  onProgress?(line: string): void;
 }
 
 /**
- * Attacks the HTTP ports of servers that have a small heap, with connections that are generated from a grammar.
+ * Attacks the HTTP ports of leaders that have a small heap, with connections that are generated from a grammar. Returns
+ * the longest turn.
  *
- * @throws Error with the seed and the shape if a server exits, logs an error or exceeds `memoryLimit`, if connections
- *   hold more than a fixed amount of uncharged memory, or if a well-behaved client gets an error or times out.
+ * @throws Error with the seed and the shape if a server breaks a rule of `AttackedEnsemble`, if connections hold more
+ *   than a fixed amount of uncharged memory, or if a well-behaved client gets an error or times out.
  */
-export async function runHttpAbuseTest(options: HttpAbuseOptions): Promise<void> {
+export async function runHttpAttacks(options: HttpAbuseOptions): Promise<Turn> {
   const { seconds, seed } = options;
   const endMs = performance.now() + 1000 * seconds;
   const opener = new SocketOpener();
+  let longest = NO_TURN;
   try {
     for (let index = 0; index < 4 || performance.now() < endMs; index++) {
       const random = new SeededRandom(seed).fork(`server ${index}`);
       const kind = { tls: index % 2 === 1, auth: index % 4 >= 2 };
       const { tls, auth } = drawShape(random, { ...kind, ...options.restrictions });
-      const ports = { adminPort: await freePort(), metricsPort: await freePort(), gatewayPort: await freePort() };
-      const run = new ServerRun({ port: await freePort(), ...ports, tls, auth }, opener, options);
       const draw = () => drawShape(random, { ...options.restrictions, tls, auth });
-      await run.attack(draw, 1000 * Math.min(SERVER_SECONDS, seconds / 4));
+      const { summary, turn } = await untilConclusive(options, async () => {
+        const ensemble = await AttackedEnsemble.start(options, { tls, settings: settingsOf(auth), heapMb: HEAP_MB });
+        const run = new ServerRun(ensemble, opener, options);
+        const summary = await run.attack(draw, 1000 * Math.min(SERVER_SECONDS, seconds / 4));
+        return { summary, turn: ensemble.takeLongestTurn() };
+      });
+      longest = longerTurn(longest, turn);
+      options.onProgress(`tls ${tls}, auth ${auth}: ${summary}, longest turn ${describeTurn(turn)}`);
     }
+    return longest;
   } finally {
     opener.close();
   }
 }
-
-type HttpTarget = Required<Target> & { readonly auth: boolean };
 
 interface Memory {
   /** The heap and all buffers, after a garbage collection. */
@@ -87,79 +97,48 @@ interface Memory {
 const unchargedGrowth = (before: Memory, after: Memory): number =>
   after.liveBytes - before.liveBytes - Math.max(0, after.chargedBytes - before.chargedBytes);
 
-/** One server, its well-behaved clients, and the attacks on it. */
+/** One ensemble, its well-behaved clients, and the attacks on its leader. */
 class ServerRun {
-  readonly #target: HttpTarget;
+  readonly #ensemble: AttackedEnsemble;
   readonly #opener: SocketOpener;
   readonly #options: HttpAbuseOptions;
-  readonly #dataDir = mkdtempSync(join(tmpdir(), "vivarium-http-abuse-"));
-  readonly #reports = new EventEmitter();
-  readonly #server: ServerProcess;
   /** The attacks that started last, which a failure is attributed to. */
   #attacks: readonly HttpAttack[] = [];
-  #loggedError: string | undefined;
-  #isOver = false;
+  #finished: AbortSignal | undefined;
 
-  constructor(target: HttpTarget, opener: SocketOpener, options: HttpAbuseOptions) {
-    this.#target = target;
+  constructor(ensemble: AttackedEnsemble, opener: SocketOpener, options: HttpAbuseOptions) {
+    this.#ensemble = ensemble;
     this.#opener = opener;
     this.#options = options;
-    const nodeOptions = process.env["NODE_OPTIONS"] ?? "";
-    process.env["NODE_OPTIONS"] = `${nodeOptions} --max-old-space-size=${HEAP_MB}`;
-    this.#server = new ServerProcess({
-      port: target.port,
-      dataDir: this.#dataDir,
-      settings: settingsOf(target, options),
-      preload: new URL("./report-live-memory.js", import.meta.url),
-      onLine: (line) => {
-        if (line.startsWith("live memory: ")) this.#reports.emit("live", Number(line.split(": ")[1]));
-        else if (/ ERROR |FATAL/.test(line)) this.#loggedError ??= line;
-      },
-    });
-    process.env["NODE_OPTIONS"] = nodeOptions;
   }
 
-  /** Attacks the server for this long, and then stops it. */
-  async attack(draw: () => Shape, durationMs: number): Promise<void> {
-    const { deadlineMs, limitBytes, seed, onProgress } = this.#options;
+  /** Attacks the leader for this long, and then stops the servers. Returns a summary. */
+  async attack(draw: () => Shape, durationMs: number): Promise<string> {
+    const { deadlineMs, seed } = this.#options;
+    const ensemble = this.#ensemble;
     let session: CheckingClient | undefined;
     try {
-      await this.#server.waitForOutput("gateway: listening");
-      await this.#server.waitUntilServing();
-      session = await CheckingClient.connect({ port: this.#target.port });
+      session = await CheckingClient.connect({ port: ensemble.target.port });
       await createNodes(session);
-      const clients = wellBehavedClients(session, this.#target, deadlineMs);
+      const clients = wellBehavedClients(session, ensemble.target, deadlineMs);
       const rounds = clients.map((client) => () => runClientRound(client, deadlineMs));
-      for (const round of rounds) await round();
-      const loops = [...rounds, () => sleep(100, this.#checkServer())].map(async (round) => {
-        while (!this.#isOver) await round();
-      });
-      const attacking = this.#runRounds(draw, durationMs).finally(() => (this.#isOver = true));
-      const [summary] = await Promise.all([attacking, ...loops]);
-      this.#checkServer();
-      const peak = megabytes(checkPeakMemory(this.#server, limitBytes));
+      await Promise.all(rounds.map((round) => round()));
+      const summary = await ensemble.supervise((finished) => {
+        this.#finished = finished;
+        return this.#runRounds(draw, durationMs);
+      }, rounds);
+      const peak = megabytes(Math.max(...ensemble.peakResidentBytes()));
       const longestMs = Math.round(Math.max(...clients.map(({ longestMs }) => longestMs)));
-      const { tls, auth } = this.#target;
-      onProgress?.(`tls ${tls}, auth ${auth}: ${summary}, peak ${peak}, longest wait of a client ${longestMs} ms`);
+      return `${summary}, peak ${peak}, longest wait of a client ${longestMs} ms`;
     } catch (error) {
       const shapes = this.#attacks.map(({ shape }) => `--shape '${JSON.stringify(shape)}'`);
-      this.#isOver = true;
-      // A client can notice a crash before the server's last output has arrived.
-      await sleep(1000);
-      const log = this.#server.output.replaceAll(/^live memory: .*\n/gm, "").slice(-3000);
-      const lines = [(error as Error).message, this.#loggedError ?? [], `--seed ${seed}`, shapes, "server log:", log];
-      throw new Error(lines.flat().join("\n"), { cause: error });
+      const lines = [ensemble.logs, `--seed ${seed}`, ...shapes, (error as Error).message];
+      throw new Error(lines.join("\n"), { cause: error });
     } finally {
       for (const attack of this.#attacks) attack.close();
       session?.destroy();
-      await this.#server.kill();
-      rmSync(this.#dataDir, { recursive: true, force: true });
+      await ensemble.stop();
     }
-  }
-
-  #checkServer(): void {
-    if (this.#loggedError !== undefined) throw new Error("the server logged an error");
-    checkPeakMemory(this.#server, this.#options.limitBytes);
   }
 
   async #runRounds(draw: () => Shape, durationMs: number): Promise<string> {
@@ -222,10 +201,13 @@ class ServerRun {
 
   /** Starts an attack for each shape, and returns the server's memory while it holds their connections. */
   async #send(shapes: readonly Shape[], { sendMs, ...effort }: Effort): Promise<Memory> {
-    if (this.#isOver) throw new Error("the run has already failed");
+    this.#finished?.throwIfAborted();
+    const { port, method, route } = shapes[0] as Shape;
+    const what = shapes.length > 1 ? `${shapes.length} shapes at once` : `${method} ${route} on the ${port} port`;
+    this.#ensemble.attribute(`generated HTTP requests: ${what}`);
     this.#attacks = shapes.map((shape, i) => {
       const addresses = [1, 2, 3].map((host) => `127.1.${i}.${host}`);
-      const port = this.#target[`${shape.port}Port`];
+      const port = this.#ensemble.target[`${shape.port}Port`];
       return new HttpAttack(shape, { ...effort, opener: this.#opener, port, addresses });
     });
     await Promise.race([Promise.all(this.#attacks.map(({ sent }) => sent)), sleep(sendMs, null, { ref: false })]);
@@ -242,42 +224,22 @@ class ServerRun {
 
   async #measure(): Promise<Memory> {
     const { deadlineMs } = this.#options;
-    const metrics = await metricsOf(this.#target.port, deadlineMs);
+    const metrics = await metricsOf(this.#ensemble.target.port, deadlineMs);
     const charges = [...metrics.matchAll(/^zk_memory_budget_(?!limit)\w+_bytes\t(\d+)$/gm)];
     if (charges.length === 0) throw new Error(`mntr does not report the use of the memory budget: ${metrics}`);
-    this.#server.signal("SIGUSR2");
-    const [liveBytes] = await once(this.#reports, "live", { signal: AbortSignal.timeout(deadlineMs) });
+    const liveBytes = await this.#ensemble.liveBytes();
     return { liveBytes, chargedBytes: charges.reduce((sum, [, bytes]) => sum + Number(bytes), 0) };
   }
 }
 
-function settingsOf(
-  { adminPort, metricsPort, gatewayPort, tls, auth }: HttpTarget,
-  { limitBytes, deadlineMs }: HttpAbuseOptions,
-): Settings {
+function settingsOf(requiresAuth: boolean): Settings {
   return {
-    memoryLimit: limitBytes,
     bufferMemoryLimit: BUDGET_BYTES,
     preAllocSize: 0,
     forceSync: "no",
-    "4lw.commands.whitelist": "mntr",
-    "admin.serverAddress": "127.0.0.1",
-    "admin.serverPort": adminPort,
-    "metricsProvider.className": "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
-    "metricsProvider.httpHost": "127.0.0.1",
-    "metricsProvider.httpPort": metricsPort,
-    "gateway.port": gatewayPort,
-    "gateway.console": "write",
-    ...(auth && { "enforce.auth.enabled": "true", "enforce.auth.schemes": "digest" }),
-    ...(tls && {
-      "ssl.keyStore.location": stores["ssl.keyStore.location"],
-      "ssl.quorum.keyStore.location": stores["ssl.keyStore.location"],
-      "ssl.clientAuth": "none",
-      "ssl.handshakeDetectionTimeoutMillis": deadlineMs,
-      "ssl.quorum.handshakeDetectionTimeoutMillis": deadlineMs,
-      "admin.forceHttps": "true",
-      "gateway.https": "true",
-    }),
+    "ssl.clientAuth": "none",
+    "admin.needClientAuth": "false",
+    ...(requiresAuth && { "enforce.auth.enabled": "true", "enforce.auth.schemes": "digest" }),
   };
 }
 
