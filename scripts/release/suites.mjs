@@ -25,8 +25,7 @@ const inBothTiers = (...commands) => ({ release: commands, nightly: commands });
 
 const withIoThread = (command) => `TEST_IO_THREADS=1 ${command}`;
 
-/** The long deadline keeps the speed of the machine out of the result. */
-const abuse = (options) => `npm run abuse -- ${options} --deadline-seconds 60`;
+const abuse = (options) => `npm run abuse -- ${options}`;
 
 const shortCrashRuns = [
   "npm run crash -- --rounds 40 --seed 1",
@@ -160,10 +159,15 @@ const entries = [
   },
   {
     name: "abuse",
-    release: [abuse("--seconds 25 --ensemble"), abuse("--http --seconds 60 --seed 2")],
-    nightly: [abuse("--seconds 25 --ensemble"), abuse("--seconds 600")],
+    release: [
+      abuse("--attack 'long untrusted chains,|one-byte|(leases|forged dead letters), read by routes|many ACLs, read by operations'"),
+      abuse("--only memory --seconds 25"),
+      abuse("--only http --seconds 60 --seed 2"),
+    ],
+    nightly: [abuse("--only memory --seconds 600")],
   },
-  { name: "abuse-http", nightly: ["20.19", "24"].map((version) => abuse(`--http --node ${version} --seconds 900`)) },
+  { name: "abuse-single", nightly: ["20.19", "24"].map((version) => abuse(`--only single --node ${version} --seconds 600`)) },
+  { name: "abuse-http", nightly: ["20.19", "24"].map((version) => abuse(`--only http --node ${version} --seconds 900`)) },
   {
     name: "fuzz",
     release: ["npm run fuzz -- --frames 30000 --seed 2"],
@@ -186,8 +190,7 @@ const entries = [
       `npm run fuzz -- --only frames --frames 60000 --seed ${newSeed()}`,
       `npm run fuzz -- --only handshakes,logins,http --frames 10000 --seed ${newSeed()}`,
       `npm run fuzz:connections -- --connections 4000 --runs 4 --seed ${newSeed()}`,
-      abuse("--seconds 15"),
-      abuse("--seconds 25 --ensemble"),
+      abuse("--only memory --seconds 25"),
     ].map(withIoThread),
   },
   {

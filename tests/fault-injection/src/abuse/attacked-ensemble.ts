@@ -25,8 +25,8 @@ const IDLE_SHARE = 0.4;
 /** A leader that has waited this long for a core within one turn may be replaced through no fault of its own. */
 const STARVED_MS = 1000;
 
-/** The machine was too busy for a result. */
-class InconclusiveRun extends Error {
+/** The run has no result, but may have one with new servers. */
+export class InconclusiveRun extends Error {
   override readonly name = "InconclusiveRun";
 }
 

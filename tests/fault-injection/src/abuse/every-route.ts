@@ -6,6 +6,8 @@ import { finished } from "node:stream/promises";
 import { type Attacker, SUPERUSER, times } from "./attacker.ts";
 import type { Stored } from "./stored-data.ts";
 
+/** The server may disconnect other clients from an address that uses much memory. */
+const ADDRESS = "127.0.3.1";
 /** How many copies of a GET are sent at once. */
 const CONCURRENT = 4;
 /** The order in which the data survives longest. */
@@ -48,7 +50,7 @@ interface Call {
 }
 
 async function open(port: number, path: string, { method = "get", headers = {}, body }: Call = {}) {
-  const sent = request({ host: "127.0.0.1", port, path, method, headers, agent: false }).on("error", () => {});
+  const sent = request({ host: "127.0.0.1", localAddress: ADDRESS, port, path, method, headers, agent: false }).on("error", () => {});
   const [response] = await once(sent.end(body), "response");
   return response as IncomingMessage;
 }

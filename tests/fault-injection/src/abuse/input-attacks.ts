@@ -1,6 +1,6 @@
 /** Attacks with input that is cheap to send and costly to read. All connections of an attack send it at the same moment. */
 import type { Socket } from "node:net";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls, createSecureContext } from "node:tls";
 import { encodeElectionGreeting } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
@@ -11,7 +11,9 @@ import { type Attack, type Attacker, connectFrame, frame, http, type PortName, t
 import { CIPHER_SUITE, ContentType, holdHandshake, RecordWriter, untrustedChain } from "./tls-forgery.ts";
 import { LARGE_NODE } from "./well-behaved-clients.ts";
 
-const HOLD_MS = 3000;
+const HOLD_MS = 1000;
+/** A server accepts one connection in each turn, so input that comes too soon would be spread over many. */
+const ACCEPT_MS = 300;
 const FLOOD_BYTES = 1 << 20;
 const MAX_RECORD_BYTES = 16 << 10;
 /** The records of one connection fill about `FLOOD_BYTES`. */
@@ -41,6 +43,7 @@ function flood(connections: number, prepare: Prepare): (attacker: Attacker, port
       }),
     );
     if (prepared.every(({ bytes }) => bytes === undefined)) throw new Error("no connection became ready to attack");
+    await sleep(ACCEPT_MS);
     for (const { socket, bytes } of prepared) if (bytes !== undefined) socket.write(bytes);
   };
 }

@@ -6,7 +6,7 @@ import { type AbuseOptions, AttackedEnsemble, type Turn, untilConclusive } from 
 import { type Attack, Attacker } from "./attacker.ts";
 import { createAttackedNodes, memoryAttacks } from "./memory-attacks.ts";
 import { megabytes, metricsOf } from "./server-memory.ts";
-import { expectOk, runClientRound, wellBehavedClients } from "./well-behaved-clients.ts";
+import { ESTABLISHED_MS, expectOk, runClientRound, wellBehavedClients } from "./well-behaved-clients.ts";
 
 /**
  * How long a follower is paused. It exceeds syncLimit, so that the leader first buffers proposals for the follower,
@@ -14,11 +14,6 @@ import { expectOk, runClientRound, wellBehavedClients } from "./well-behaved-cli
  */
 const FOLLOWER_STALL_MS = 15_000;
 const FOLLOWER_RUN_MS = 5000;
-/**
- * The age at which the server treats a connection as established; see `connection-memory.ts`. It may shed a younger
- * connection that shares an attacker's address and reads a large node, because it cannot tell the two apart.
- */
-const ESTABLISHED_MS = 10_000;
 const FILL_BYTES = 100_000;
 /**
  * The highest acceptable logging rate. The log throttle allows ten lines of each kind per ten seconds. Without it,

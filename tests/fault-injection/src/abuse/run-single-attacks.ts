@@ -13,8 +13,10 @@ import { type Attack, Attacker, type Setup, times } from "./attacker.ts";
 import { inputAttacks } from "./input-attacks.ts";
 import { createAttackedNodes, memoryAttacks } from "./memory-attacks.ts";
 import { storedDataAttacks } from "./stored-data-attacks.ts";
-import { runClientRound, wellBehavedClients } from "./well-behaved-clients.ts";
+import { ESTABLISHED_MS, runClientRound, wellBehavedClients } from "./well-behaved-clients.ts";
 
+/** What a server chooses in the Helm chart's pod of 1 GiB. The stored data would not fit into much less. */
+const POD = { limitBytes: 921 << 20, heapMb: 512 };
 const SETUPS: readonly Setup[] = ["plain", "TLS", "TLS and ioThreads"];
 /** So many addresses get past the limits for one address. */
 const ADDRESSES = times(30, (i) => `127.0.2.${i + 1}`);
@@ -86,6 +88,7 @@ const setupOf = (attack: Attack): Setup => attack.setup ?? "plain";
 class SetupRun {
   readonly setup: Setup;
   readonly ensemble: AttackedEnsemble;
+  readonly #establishedMs = performance.now() + ESTABLISHED_MS;
   readonly #session: CheckingClient;
   readonly #clientRounds: (() => Promise<void>)[];
 
@@ -99,7 +102,10 @@ class SetupRun {
 
   static async start(setup: Setup, options: AbuseOptions): Promise<SetupRun> {
     const settings = setup === "TLS and ioThreads" ? { ioThreads: 1 } : {};
-    const ensemble = await AttackedEnsemble.start(options, { tls: setup !== "plain", settings });
+    const ensemble = await AttackedEnsemble.start(
+      { ...options, limitBytes: POD.limitBytes },
+      { tls: setup !== "plain", settings, heapMb: POD.heapMb },
+    );
     try {
       const session = await CheckingClient.connect({ port: ensemble.target.port });
       await createAttackedNodes(session);
@@ -117,6 +123,7 @@ class SetupRun {
     const { ensemble } = this;
     const addresses = sharesAddress ? ["127.0.0.1"] : ADDRESSES;
     const attacker = new Attacker(ensemble.target, addresses, (step) => ensemble.attribute(`${name}: ${step}`));
+    if (sharesAddress) await sleep(Math.max(0, this.#establishedMs - performance.now()));
     ensemble.attribute(name);
     try {
       await ensemble.supervise(async () => {

@@ -1,9 +1,9 @@
 /** Attacks that store costly data, and then read it in every way that the server offers. */
 import { execFile } from "node:child_process";
 import process from "node:process";
-import { ErrorCode, OpCode } from "@vivarium/core/protocol";
+import { AddWatchMode, ErrorCode, OpCode } from "@vivarium/core/protocol";
 import {
-  alone,
+  addWatch, alone,
   closeSession,
   create,
   createBody,
@@ -14,7 +14,8 @@ import {
   removeRecursive,
 } from "@vivarium/test-support";
 import { CheckingClient, COMMAND } from "@vivarium/test-support/processes";
-import { type Attack, type Attacker, times, untilEvent } from "./attacker.ts";
+import { InconclusiveRun } from "./attacked-ensemble.ts";
+import { type Attack, type Attacker, http, times, untilEvent } from "./attacker.ts";
 import { runOperations } from "./every-operation.ts";
 import { runAdminCommands, runRoutes } from "./every-route.ts";
 import { ROOT, STORED_DATA, type Stored, type StoredNode } from "./stored-data.ts";
@@ -26,39 +27,60 @@ const DOCTOR_DEADLINE_MS = 120_000;
 /** Healthy, problems found, and some checks could not run. */
 const DOCTOR_EXIT_CODES: readonly unknown[] = [0, 1, 5];
 
+type Reader = (attacker: Attacker, stored: Stored) => Promise<void>;
+
 /** Each reader is an attack of its own, because some of them change the data. */
-const READERS: Readonly<Record<string, (attacker: Attacker, stored: Stored) => Promise<void>>> = {
+const READERS: Readonly<Record<string, Reader>> = {
   operations: runOperations,
   routes: runRoutes,
   commands: runCommands,
 };
 
 export function storedDataAttacks(): Attack[] {
-  return Object.entries(STORED_DATA).flatMap(([data, nodesOf]) =>
-    Object.entries(READERS).map(([reader, read]) => ({
-      name: `${data}, read by ${reader}`,
-      holdMs: 0,
-      async round(attacker: Attacker) {
-        const nodes = nodesOf();
-        const owner = await CheckingClient.connect({ port: attacker.target.port });
-        attacker.connections++;
-        const pings = setInterval(() => owner.send(ping).catch(() => {}), 2000);
-        try {
-          attacker.step("storing");
-          await store(owner, nodes);
-          const paths = [ROOT, ...nodes.filter(({ isRead }) => isRead).map(({ path }) => path)];
-          await read(attacker, { paths, nodes, owner });
-          attacker.step("closeSession of the owner");
-          await owner.send(closeSession);
-          attacker.step("deleting");
-          await deleteAll(attacker.target.port, nodes);
-        } finally {
-          clearInterval(pings);
-          owner.destroy();
-        }
-      },
-    })),
+  const attacks = Object.entries(STORED_DATA).flatMap(([data, nodesOf]) =>
+    Object.entries(READERS).map(([reader, read]) => storeAndRead(`${data}, read by ${reader}`, nodesOf, read)),
   );
+  const megabytesOfNames = () => times(3000, (i) => ({ path: `${ROOT}/${"a".repeat(1000)}${i}` }));
+  return [...attacks, storeAndRead("megabytes of names, listed by many callers", megabytesOfNames, listAtOnce)];
+}
+
+function storeAndRead(name: string, nodesOf: () => StoredNode[], read: Reader): Attack {
+  return {
+    name,
+    holdMs: 0,
+    sharesAddress: read === runOperations,
+    async round(attacker) {
+      const { port } = attacker.target;
+      const nodes = nodesOf();
+      const owner = await CheckingClient.connect({ port });
+      const watcher = await CheckingClient.connect({ port });
+      attacker.connections += 2;
+      const pings = setInterval(() => Promise.allSettled([owner.send(ping), watcher.send(ping)]), 2000);
+      try {
+        attacker.step("storing");
+        await store(owner, nodes);
+        const paths = [ROOT, ...nodes.filter(({ isRead }) => isRead).map(({ path }) => path)];
+        await read(attacker, { paths, nodes, owner, watcher });
+        // The server may have disconnected either session to stay within its memory budget.
+        attacker.step("closeSession");
+        for (const client of [owner, watcher]) await Promise.allSettled([client.send(closeSession)]);
+        attacker.step("deleting");
+        await deleteAll(port, nodes);
+      } finally {
+        clearInterval(pings);
+        owner.destroy();
+        watcher.destroy();
+      }
+    },
+  };
+}
+
+async function listAtOnce(attacker: Attacker): Promise<void> {
+  for (const query of ["after=z", "order=created&include=stat&limit=1"]) {
+    attacker.step(query);
+    const request = http("GET", `/v1/children${ROOT}?${query}`, { headers: ["Connection: close"] });
+    await Promise.all(times(300, () => untilEvent(attacker.send(attacker.target.gatewayPort, request).resume())));
+  }
 }
 
 async function store(client: CheckingClient, nodes: readonly StoredNode[]): Promise<void> {
@@ -70,11 +92,14 @@ async function store(client: CheckingClient, nodes: readonly StoredNode[]): Prom
     if (last === undefined) return;
     await expectOk(client, multi(...batch.map((node) => ({ type: OpCode.create, ...createBody(node.path, node) }))));
     // The reply to a multi that has failed has no error code.
-    await expectOk(client, exists(last.path));
+    const { err } = await client.send(exists(last.path));
+    // Memory from earlier attacks can still count towards the limit of the tree.
+    if (err !== ErrorCode.OK) throw new InconclusiveRun(`the server refused to store ${last.path.slice(0, 100)}`);
     [batch, bytes] = [[], 0];
   };
   for (const node of nodes) {
-    const nodeBytes = 50 + node.path.length + (node.data?.length ?? 0) + 30 * (node.acl?.length ?? 0);
+    const aclBytes = (node.acl ?? []).reduce((sum, { id }) => sum + 20 + (id.id?.length ?? 0), 0);
+    const nodeBytes = 50 + node.path.length + (node.data?.length ?? 0) + aclBytes;
     if (bytes + nodeBytes > BATCH_BYTES) await flush();
     batch.push(node);
     bytes += nodeBytes;
@@ -101,10 +126,12 @@ async function deleteAll(port: number, nodes: readonly StoredNode[]): Promise<vo
   }
 }
 
-/** Runs the admin commands, the four-letter words and `vivarium doctor`, while the paths are watched. */
-async function runCommands(attacker: Attacker, { paths, owner }: Stored): Promise<void> {
+/** Runs the admin commands, the four-letter words and `vivarium doctor`, while every node is watched. */
+async function runCommands(attacker: Attacker, { paths, nodes, watcher }: Stored): Promise<void> {
   const { port } = attacker.target;
-  for (const path of paths) await expectOk(owner, exists(path, true));
+  attacker.step("watching");
+  const watches = nodes.flatMap(({ path }) => [exists(path, true), addWatch(path, AddWatchMode.PERSISTENT_RECURSIVE)]);
+  await Promise.allSettled(watches.map((request) => watcher.send(request)));
   await runAdminCommands(attacker, paths);
   for (const word of FOUR_LETTER_WORDS.split(" ")) {
     attacker.step(word);

@@ -21,6 +21,8 @@ export interface Stored {
   readonly paths: readonly string[];
   /** The session that has created the nodes. */
   readonly owner: CheckingClient;
+  /** A session that outlasts the owner. */
+  readonly watcher: CheckingClient;
 }
 
 const EPHEMERAL = CreateMode.EPHEMERAL;
@@ -38,10 +40,24 @@ function longAcl(scheme: string, idOf: (index: number) => string): ACL[] {
   return [...times(30_000, (i) => ({ perms: Perms.ALL, id: { scheme, id: idOf(i) } })), ...OPEN_ACL_UNSAFE];
 }
 
-/** The text before the sequence number, in the node names of all recipes and their formats. */
-const RECIPE_NAMES = [
-  ...["lease-", "lock-", "__lock__", "__rlock__", "__READ__", "__WRIT__", "latch-", "leader-lock-", "member-"],
-  ...["queue-", "entry-100-", "qn-"],
+/**
+ * Returns a folder for each text that a recipe puts before the sequence number. Its first child is genuine, and the
+ * others have long runs of the characters that a parser looks for.
+ */
+function forgedNames(kind: "contenders" | "entries", ...texts: string[]): StoredNode[] {
+  const mode = kind === "entries" ? CreateMode.PERSISTENT : EPHEMERAL;
+  return texts.flatMap((text) => {
+    const runs = ["1", "-", kind === "entries" ? "retry-1-" : text].map((unit) => fill(unit, 100_000));
+    const names = kind === "entries" ? [text, ...runs.map((run) => `${text}|${run}|`)] : ["a", ...runs].map((run) => `${run}-${text}`);
+    // The data is the limit of a semaphore.
+    return [folder(text, "1"), ...names.map((name, i) => node(`${text}/${name}${sequence(i)}`, { mode }))];
+  });
+}
+
+const quota = (limits: string, stats: string): StoredNode[] => [
+  { path: QUOTA },
+  { path: `${QUOTA}/zookeeper_limits`, data: limits },
+  { path: `${QUOTA}/zookeeper_stats`, data: stats },
 ];
 
 /** JSON that is slow to parse, takes much memory, or overflows the stack of a recursive function. */
@@ -63,6 +79,14 @@ export const STORED_DATA: Readonly<Record<string, () => StoredNode[]>> = {
     folder(fill("c", 15_000)),
     ...times(1000, (i) => node(`${fill("c", 15_000)}/${i}`)),
   ],
+  // V8 hashes a string of more than 16,383 characters by its length alone.
+  "names with one hash": () =>
+    times(2000, (i) => node(`${fill("a", 16_500)}-lock-${sequence(i)}`, { mode: EPHEMERAL })),
+  "ACLs with one hash": () =>
+    times(2000, (i) => {
+      const id = { scheme: "digest", id: `${fill("a", 16_500)}:${sequence(i)}` };
+      return node(`${i}`, { acl: [{ perms: Perms.ALL, id }, ...OPEN_ACL_UNSAFE] });
+    }),
   "a wide folder": () => times(WIDE, (i) => node(`${(i * 7919) % WIDE}`)),
   "a wide folder of lock nodes": () => times(WIDE, (i) => node(`${i}-lock-${sequence(WIDE - i)}`, { mode: EPHEMERAL })),
   "a deep path": () => times(3000, (i) => ({ path: ROOT + "/a".repeat(i + 1), isRead: i === 2999 })),
@@ -75,11 +99,8 @@ export const STORED_DATA: Readonly<Record<string, () => StoredNode[]>> = {
       const acl = times(15, (i) => ({ perms: Perms.ALL, id: { scheme: "ip", id: `${n.toString(16)}::${i}` } }));
       return node(`${n}`, { acl: [...acl, ...OPEN_ACL_UNSAFE] });
     }),
-  "a forged quota": () => [
-    { path: QUOTA },
-    { path: `${QUOTA}/zookeeper_limits`, data: `count=1000000,bytes=-1${fill(",count=1000000", LARGE)}` },
-    { path: `${QUOTA}/zookeeper_stats`, data: "count=0,bytes=0" },
-  ],
+  "forged quota limits": () => quota(`count=1000000,bytes=-1${fill(",count=1000000", LARGE)}`, "count=0,bytes=0"),
+  "forged quota statistics": () => quota("count=1000000,bytes=-1", `count=0,bytes=0,${times(64, (i) => `k${i}=1`)}`),
   "long ACLs": () => [
     { ...folder("digest"), acl: longAcl("digest", (i) => `${i}:x`) },
     { ...folder("ip"), acl: longAcl("ip", (i) => `10.0.${i >> 8}.${i & 255}`) },
@@ -87,19 +108,10 @@ export const STORED_DATA: Readonly<Record<string, () => StoredNode[]>> = {
   ],
   "large values": () =>
     times(40, (i) => ({ ...node(`${i}`, { data: fill(i % 2 ? "\x01" : "€", LARGE) }), isRead: i < 2 })),
-  "forged names of recipe nodes": () =>
-    RECIPE_NAMES.flatMap((text, kind) => {
-      const isEntry = kind >= RECIPE_NAMES.indexOf("queue-");
-      const names = ["1", "-", "|", "a", "retry-1-", text].map((unit) => {
-        return isEntry ? `${text}|${fill(unit, 100_000)}|` : `${fill(unit, 100_000)}-${text}`;
-      });
-      const mode = isEntry ? CreateMode.PERSISTENT : EPHEMERAL;
-      // The data is the limit of a semaphore.
-      return [
-        folder(`${kind}`, "1"),
-        ...[isEntry ? text : `a-${text}`, ...names].map((name, i) => node(`${kind}/${name}${sequence(i)}`, { mode })),
-      ];
-    }),
+  "forged names of leases": () => forgedNames("contenders", "lease-"),
+  "forged names of contenders": () =>
+    forgedNames("contenders", "lock-", "__lock__", "__rlock__", "__READ__", "__WRIT__", "latch-", "leader-lock-", "member-"),
+  "forged names of queue entries": () => forgedNames("entries", "queue-", "entry-100-", "qn-"),
   "forged values of recipe nodes": () =>
     ["lease-", "latch-", "member"].flatMap((text) => [
       folder(text, fill("9", LARGE)),
@@ -111,7 +123,7 @@ export const STORED_DATA: Readonly<Record<string, () => StoredNode[]>> = {
       folder("jobs"),
       node(`jobs/queue-${sequence(0)}`),
       node("jobs-dead"),
-      ...times(80, (i) => node(`jobs-dead/dead-${sequence(i)}`, { data })),
+      ...times(100, (i) => node(`jobs-dead/dead-${sequence(i)}`, { data })),
     ];
   },
   "forged headers of dead letters": () =>

@@ -16,6 +16,11 @@ export const GOOD_BYTES = 100_000;
 /** A znode that these clients and the attackers read. */
 export const LARGE_NODE = "/abuse/large";
 export const LARGE_BYTES = 1_000_000;
+/**
+ * The age at which the server treats a connection as established; see `connection-memory.ts`. It may shed a younger
+ * connection that shares an attacker's address and reads a large node, because it cannot tell the two apart.
+ */
+export const ESTABLISHED_MS = 10_000;
 
 const secureContext = createSecureContext(certificates("bob"));
 
