@@ -21,7 +21,7 @@ const SETUPS: readonly Setup[] = ["plain", "TLS", "TLS and ioThreads"];
 /** So many addresses get past the limits for one address. */
 const ADDRESSES = times(30, (i) => `127.0.2.${i + 1}`);
 /** The longest wait for the server to finish with the input of closed connections. */
-const SETTLE_MS = 10_000;
+const SETTLE_MS = 1500;
 
 /**
  * Returns the attacks whose names match.
