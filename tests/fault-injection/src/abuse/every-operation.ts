@@ -3,8 +3,7 @@ import { type Codec, encode } from "@vivarium/core/jute";
 import * as protocol from "@vivarium/core/protocol";
 import { AddWatchMode, ExtendedOp, MultiHeader, OpCode, Perms, SpecialXid } from "@vivarium/core/protocol";
 import { auth, closeSession, createBody, type Request, raw, reconfig } from "@vivarium/test-support";
-import { CheckingClient, ConnectionLost } from "@vivarium/test-support/processes";
-import { type Attacker, times } from "./attacker.ts";
+import { type Attacker, frame, times, untilEvent } from "./attacker.ts";
 import type { Stored } from "./stored-data.ts";
 
 const OPS = { ...OpCode, ...ExtendedOp };
@@ -140,18 +139,10 @@ function envelope(type: number, part: OpName, paths: readonly string[]): Request
 
 /** Sends each operation in its envelope, and then alone. Any reply is acceptable, and so is a closed connection. */
 export async function runOperations(attacker: Attacker, { paths: allPaths, nodes, owner }: Stored): Promise<void> {
+  const logins = times(IDENTITIES, (i) => auth("digest", `user${i}:password`));
   const run = async (step: string, requests: readonly Request[]) => {
     attacker.step(step);
-    const client = await CheckingClient.connect({ port: attacker.target.port });
-    try {
-      await Promise.all(times(IDENTITIES, (i) => client.send(auth("digest", `user${i}:password`))));
-      await Promise.all(requests.map((request) => client.send(request)));
-      await client.send(closeSession);
-    } catch (error) {
-      if (!(error instanceof ConnectionLost)) throw error;
-    } finally {
-      client.destroy();
-    }
+    await untilEvent(attacker.session(...[...logins, ...requests, closeSession].map(frame)).resume());
   };
   // Forged recipe nodes have many folders, which are all alike for an operation.
   const paths = allPaths.slice(0, 3);

@@ -48,7 +48,6 @@ function storeAndRead(name: string, nodesOf: () => StoredNode[], read: Reader): 
   return {
     name,
     holdMs: 0,
-    sharesAddress: read === runOperations,
     async round(attacker) {
       const { port } = attacker.target;
       const nodes = nodesOf();
