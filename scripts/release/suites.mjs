@@ -160,14 +160,22 @@ const entries = [
   {
     name: "abuse",
     release: [
-      abuse("--attack 'long untrusted chains,|one-byte|(leases|forged dead letters), read by routes|many ACLs, read by operations'"),
+      abuse(
+        "--attack 'long untrusted chains,|one-byte|(leases|forged dead letters), read by routes|many ACLs, read by operations'",
+      ),
       abuse("--only memory --seconds 25"),
       abuse("--only http --seconds 60 --seed 2"),
     ],
     nightly: [abuse("--only memory --seconds 600")],
   },
-  { name: "abuse-single", nightly: ["20.19", "24"].map((version) => abuse(`--only single --node ${version} --seconds 600`)) },
-  { name: "abuse-http", nightly: ["20.19", "24"].map((version) => abuse(`--only http --node ${version} --seconds 900`)) },
+  {
+    name: "abuse-single",
+    nightly: ["20.19", "24"].map((version) => abuse(`--only single --node ${version} --seconds 600`)),
+  },
+  {
+    name: "abuse-http",
+    nightly: ["20.19", "24"].map((version) => abuse(`--only http --node ${version} --seconds 900`)),
+  },
   {
     name: "fuzz",
     release: ["npm run fuzz -- --frames 30000 --seed 2"],

@@ -131,7 +131,10 @@ function cycle<T extends { length: number }>(paths: readonly string[], bytes: nu
 /** Returns the largest request with parts of one kind. A multi ends with a part that fails, so that the data stays. */
 function envelope(type: number, part: OpName, paths: readonly string[]): Request {
   const framed = (name: OpName, path: string) =>
-    Buffer.concat([encode(MultiHeader, { type: OPS[name], done: false, err: -1 }), RECORDS[name]?.(path) as Uint8Array]);
+    Buffer.concat([
+      encode(MultiHeader, { type: OPS[name], done: false, err: -1 }),
+      RECORDS[name]?.(path) as Uint8Array,
+    ]);
   const parts = cycle(paths, REQUEST_BYTES, (path) => framed(part, path));
   if (type === OpCode.multi) parts.push(framed("check", "/-"));
   return raw(type, Buffer.concat([...parts, encode(MultiHeader, { type: -1, done: true, err: -1 })]));
@@ -163,6 +166,9 @@ export async function runOperations(attacker: Attacker, { paths: allPaths, nodes
     if (recordOf === null) continue;
     const xid = name.startsWith("setWatches") && { xid: SpecialXid.setWatches };
     const requests = paths.toReversed().map((path) => ({ ...raw(OPS[name as OpName], recordOf(path)), ...xid }));
-    await run(name, requests.flatMap((request) => times(PIPELINED, () => request)));
+    await run(
+      name,
+      requests.flatMap((request) => times(PIPELINED, () => request)),
+    );
   }
 }

@@ -50,7 +50,10 @@ interface Call {
 }
 
 async function open(port: number, path: string, { method = "get", headers = {}, body }: Call = {}) {
-  const sent = request({ host: "127.0.0.1", localAddress: ADDRESS, port, path, method, headers, agent: false }).on("error", () => {});
+  const sent = request({ host: "127.0.0.1", localAddress: ADDRESS, port, path, method, headers, agent: false }).on(
+    "error",
+    () => {},
+  );
   const [response] = await once(sent.end(body), "response");
   return response as IncomingMessage;
 }
@@ -122,9 +125,7 @@ export async function runRoutes(attacker: Attacker, { paths }: Stored): Promise<
           name === "path" ? encodeURI(path.slice(1)) : (VALUES[name] ?? "0"),
         );
         const body = takesJson ? JSON.stringify(BODIES[route]?.(path) ?? {}) : undefined;
-        await Promise.all(
-          times(copies, () => call(port, `${url}?${query}`, { method, headers, body })),
-        );
+        await Promise.all(times(copies, () => call(port, `${url}?${query}`, { method, headers, body })));
       }
     }
   }

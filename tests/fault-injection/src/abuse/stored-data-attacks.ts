@@ -3,7 +3,8 @@ import { execFile } from "node:child_process";
 import process from "node:process";
 import { AddWatchMode, ErrorCode, OpCode } from "@vivarium/core/protocol";
 import {
-  addWatch, alone,
+  addWatch,
+  alone,
   closeSession,
   create,
   createBody,

@@ -48,7 +48,10 @@ function forgedNames(kind: "contenders" | "entries", ...texts: string[]): Stored
   const mode = kind === "entries" ? CreateMode.PERSISTENT : EPHEMERAL;
   return texts.flatMap((text) => {
     const runs = ["1", "-", kind === "entries" ? "retry-1-" : text].map((unit) => fill(unit, 100_000));
-    const names = kind === "entries" ? [text, ...runs.map((run) => `${text}|${run}|`)] : ["a", ...runs].map((run) => `${run}-${text}`);
+    const names =
+      kind === "entries"
+        ? [text, ...runs.map((run) => `${text}|${run}|`)]
+        : ["a", ...runs].map((run) => `${run}-${text}`);
     // The data is the limit of a semaphore.
     return [folder(text, "1"), ...names.map((name, i) => node(`${text}/${name}${sequence(i)}`, { mode }))];
   });
@@ -110,7 +113,17 @@ export const STORED_DATA: Readonly<Record<string, () => StoredNode[]>> = {
     times(40, (i) => ({ ...node(`${i}`, { data: fill(i % 2 ? "\x01" : "€", LARGE) }), isRead: i < 2 })),
   "forged names of leases": () => forgedNames("contenders", "lease-"),
   "forged names of contenders": () =>
-    forgedNames("contenders", "lock-", "__lock__", "__rlock__", "__READ__", "__WRIT__", "latch-", "leader-lock-", "member-"),
+    forgedNames(
+      "contenders",
+      "lock-",
+      "__lock__",
+      "__rlock__",
+      "__READ__",
+      "__WRIT__",
+      "latch-",
+      "leader-lock-",
+      "member-",
+    ),
   "forged names of queue entries": () => forgedNames("entries", "queue-", "entry-100-", "qn-"),
   "forged values of recipe nodes": () =>
     ["lease-", "latch-", "member"].flatMap((text) => [
