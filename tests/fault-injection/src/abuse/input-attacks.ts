@@ -153,10 +153,10 @@ function frameAttacks(): Attack[] {
     "tiny writes that fail": repeated(session, frame(setData("/-", "")), FLOOD_BYTES / 8),
   };
   // Without TLS, an attacker can claim to be a member. Only a server that is not one must be harmless.
-  const stranger = encodeElectionGreeting({ serverId: 99, addresses: [{ host: "127.0.0.1", port: 1 }] });
+  const greeting = encodeElectionGreeting({ serverId: 99, addresses: [{ host: "127.0.0.1", port: 1 }] });
   const vote = Buffer.alloc(44);
   vote.writeInt32BE(vote.length - 4);
-  const [votes, zeros] = [repeated(stranger, vote), Buffer.alloc(FLOOD_BYTES)];
+  const [votes, zeros] = [repeated(greeting, vote), Buffer.alloc(FLOOD_BYTES)];
   return [
     ...Object.entries(inputs).flatMap(([name, bytes]) => [
       ...onPorts(
@@ -168,7 +168,7 @@ function frameAttacks(): Attack[] {
       ...onPorts(name, "TLS", ["securePort"], flood(60, inFullRecords(bytes))),
     ]),
     ...onPorts(
-      "votes of a stranger",
+      "votes of a non-member",
       "plain",
       ["electionPort"],
       flood(20, () => votes),
