@@ -10,6 +10,8 @@ import type { Stored } from "./stored-data.ts";
 const ADDRESS = "127.0.3.1";
 /** How many copies of a GET are sent at once. */
 const CONCURRENT = 4;
+/** How long the less important variants of a GET may take. */
+const BRIEF_MS = 500;
 /** The order in which the data survives longest. */
 const METHODS = ["get", "post", "put", "delete"];
 
@@ -46,14 +48,21 @@ const BODIES: Readonly<Record<string, (path: string) => object>> = {
 interface Call {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
+  readonly signal?: AbortSignal | undefined;
   readonly body?: string | undefined;
 }
 
-async function open(port: number, path: string, { method = "get", headers = {}, body }: Call = {}) {
-  const sent = request({ host: "127.0.0.1", localAddress: ADDRESS, port, path, method, headers, agent: false }).on(
-    "error",
-    () => {},
-  );
+async function open(port: number, path: string, { method = "get", headers = {}, body, signal }: Call = {}) {
+  const sent = request({
+    host: "127.0.0.1",
+    localAddress: ADDRESS,
+    port,
+    path,
+    method,
+    headers,
+    signal,
+    agent: false,
+  }).on("error", () => {});
   const [response] = await once(sent.end(body), "response");
   return response as IncomingMessage;
 }
@@ -118,14 +127,15 @@ export async function runRoutes(attacker: Attacker, { paths }: Stored): Promise<
     };
     for (const [i, query] of [...queriesOf(operation)].entries()) {
       attacker.step(`${method.toUpperCase()} ${route}${query && "?"}${query}`);
-      // To save time, only the first two queries go to all paths, and only the second is sent several times at once.
+      // To save time, only the first two queries go to all paths and may take long, and only the second has copies.
       const copies = method === "get" && i === 1 ? CONCURRENT : 1;
       for (const path of takesPath ? paths.slice(0, i < 2 ? undefined : 2).reverse() : [""]) {
         const url = route.replace(/\{(\w+)\}/g, (_, name) =>
           name === "path" ? encodeURI(path.slice(1)) : (VALUES[name] ?? "0"),
         );
+        const signal = method === "get" && i >= 2 ? AbortSignal.timeout(BRIEF_MS) : undefined;
         const body = takesJson ? JSON.stringify(BODIES[route]?.(path) ?? {}) : undefined;
-        await Promise.all(times(copies, () => call(port, `${url}?${query}`, { method, headers, body })));
+        await Promise.all(times(copies, () => call(port, `${url}?${query}`, { method, headers, body, signal })));
       }
     }
   }
