@@ -10,7 +10,8 @@ import type { Stored } from "./stored-data.ts";
 const ADDRESS = "127.0.3.1";
 /** How many copies of a GET are sent at once. */
 const CONCURRENT = 4;
-/** How long the less important variants of a GET may take. */
+/** How long the test waits for a response, and for the less important variants of a GET. */
+const LONG_MS = 10_000;
 const BRIEF_MS = 500;
 /** The order in which the data survives longest. */
 const METHODS = ["get", "post", "put", "delete"];
@@ -133,7 +134,7 @@ export async function runRoutes(attacker: Attacker, { paths }: Stored): Promise<
         const url = route.replace(/\{(\w+)\}/g, (_, name) =>
           name === "path" ? encodeURI(path.slice(1)) : (VALUES[name] ?? "0"),
         );
-        const signal = method === "get" && i >= 2 ? AbortSignal.timeout(BRIEF_MS) : undefined;
+        const signal = AbortSignal.timeout(method === "get" && i >= 2 ? BRIEF_MS : LONG_MS);
         const body = takesJson ? JSON.stringify(BODIES[route]?.(path) ?? {}) : undefined;
         await Promise.all(times(copies, () => call(port, `${url}?${query}`, { method, headers, body, signal })));
       }
