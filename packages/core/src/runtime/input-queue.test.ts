@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { InputQueue, RestGroup } from "./input-queue.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
@@ -46,7 +47,7 @@ test("new input has a budget of its own, which each turn renews", async () => {
   queue.push("client", clock.step("waiting", 100));
   const runFour = () => [..."abcd"].map((name) => queue.runNow(clock.step(name, 3)));
   assert.deepEqual(runFour(), [true, true, true, false]);
-  await clock.run(0);
+  await nextTurn();
   assert.deepEqual(runFour(), [true, true, true, false]);
 });
 

@@ -1,4 +1,6 @@
+import { RoundRobinQueue } from "../base/index.ts";
 import type { Clock } from "./clock.ts";
+import { nextTurn } from "./system-timers.ts";
 
 /** Milliseconds per event-loop turn for input that has just arrived, and as many again for input that has waited. */
 const BUDGET_MS = 8;
@@ -28,8 +30,8 @@ export type InputStep = () => void;
  *
  * New input has its own budget, so a client that sends little does not wait behind those that send much.
  *
- * A queue with a {@link RestGroup} rests after a long step for as long as that took. Such steps then get at most half
- * of the time.
+ * A queue with a {@link RestGroup} rests after a long step for as long as that took. Its long steps then get at most
+ * half of the time.
  *
  * @example
  * if (!queue.runNow(step)) queue.push(address, step);
@@ -37,8 +39,7 @@ export type InputStep = () => void;
 export class InputQueue {
   readonly #clock: Pick<Clock, "defer" | "monotonicMs" | "setTimer">;
   readonly #group: RestGroup | undefined;
-  /** The waiting steps of each address, with the address whose turn is next first. */
-  readonly #steps = new Map<string, Set<InputStep>>();
+  readonly #steps = new RoundRobinQueue<InputStep>();
   #length = 0;
   /** The time that `runNow` has used since the last detected end of a turn. */
   #usedMs = 0;
@@ -62,21 +63,25 @@ export class InputQueue {
     step();
     const wasTracked = this.#usedMs >= TURN_TRACKING_THRESHOLD_MS;
     this.#usedMs += this.#endStep(startMs) - startMs;
-    if (!wasTracked && this.#usedMs >= TURN_TRACKING_THRESHOLD_MS) this.#clock.defer(this.#endTurn);
+    // Not `defer`, which can wait for many turns while connections are accepted.
+    if (!wasTracked && this.#usedMs >= TURN_TRACKING_THRESHOLD_MS) nextTurn(this.#endTurn);
     return true;
   }
 
-  /** Like `runNow`, for the step that would run next. Returns false if there is none. */
-  runNextNow(): boolean {
-    return this.#length > 0 && this.runNow(this.#runNext);
+  /** Runs the step that is next, even if the turn has no time left or the queue rests. Returns false if there is none. */
+  forceNext(): boolean {
+    if (this.#length === 0) return false;
+    const startMs = this.#clock.monotonicMs();
+    this.#runNext();
+    this.#endStep(startMs);
+    return true;
   }
 
   /** Runs the step in a later turn, after the earlier steps of its address. Has no effect if it is already waiting. */
   push(address: string, step: InputStep): void {
-    const steps = this.#steps.get(address) ?? new Set();
-    if (steps.has(step)) return;
-    this.#steps.set(address, steps.add(step));
-    this.#length++;
+    const earlierCount = this.#steps.countOf(address);
+    this.#steps.add(address, step);
+    this.#length += this.#steps.countOf(address) - earlierCount;
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#clock.defer(this.#runWaiting);
@@ -84,23 +89,17 @@ export class InputQueue {
 
   /** Removes a step if it is waiting. */
   delete(address: string, step: InputStep): void {
-    const steps = this.#steps.get(address);
-    if (!steps?.delete(step)) return;
-    this.#length--;
-    if (steps.size === 0) this.#steps.delete(address);
+    if (this.#steps.delete(address, step)) this.#length--;
   }
 
   readonly #endTurn = (): void => {
     this.#usedMs = 0;
   };
 
-  readonly #runNext = (): void => {
-    const [address, steps] = this.#steps.entries().next().value as [string, Set<InputStep>];
-    const step = steps.values().next().value as InputStep;
-    this.delete(address, step);
-    if (this.#steps.size > 1 && this.#steps.delete(address)) this.#steps.set(address, steps);
-    step();
-  };
+  #runNext(): void {
+    this.#length--;
+    this.#steps.shift()?.();
+  }
 
   readonly #runWaiting = (): void => {
     const nowMs = this.#clock.monotonicMs();

@@ -138,10 +138,10 @@ export interface ListenOptions {
    */
   zeroCopyReads?: boolean;
   /**
-   * Limits the time that one event-loop turn spends in `onData`, for all connections together. A chunk that does not fit
-   * is delivered in a later turn. For protocols that have no such limit themselves. Default false.
+   * Limits the time that one event-loop turn spends in `onData`, for all connections together, and the size of a chunk to
+   * this. What does not fit is delivered in a later turn. For protocols that have no such limit themselves. Default: no limits.
    */
-  pacesInput?: boolean;
+  pacedChunkBytes?: number;
   /**
    * How long the event loop busy-polls after input before it sleeps. It polls only while the average gap between inputs
    * is at most this long. Ignored without zero-copy reads or on a single CPU. Default 0.

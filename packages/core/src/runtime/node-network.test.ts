@@ -76,12 +76,12 @@ for (const zeroCopyReads of [false, true]) {
   for (const pauses of [false, true]) {
     test(`paced input arrives whole, over many turns; zeroCopyReads=${zeroCopyReads}, pauses=${pauses}`, async (t) => {
       const steps = slowSteps(t, 10);
-      const options = { host: "127.0.0.1", port: 0, zeroCopyReads, pacesInput: true };
+      const options = { host: "127.0.0.1", port: 0, zeroCopyReads, pacedChunkBytes: 10_000 };
       const listener = await new NodeNetwork().listen(options, (connection) => {
         const chunks: Uint8Array[] = [];
         let isPaused = false;
         connection.onData = (chunk) => {
-          assert.equal(isPaused, false);
+          assert.ok(!isPaused && chunk.length <= options.pacedChunkBytes);
           chunks.push(chunk.slice());
           if (steps.take() % 2 === 0 || !pauses) return;
           isPaused = true;

@@ -54,14 +54,15 @@ export class NodeNetwork implements Network {
     const poll = newBusyPoll(busyPollMs);
     const host = await listeningAddress(options.host);
     const lastDescriptor = lastDescriptorFor(options.spareDescriptors ?? 0);
-    const queue = options.pacesInput ? new InputQueue(new NodeClock()) : null;
+    const { pacedChunkBytes: maxChunkBytes } = options;
+    const pacing = maxChunkBytes === undefined ? null : { queue: new InputQueue(new NodeClock()), maxChunkBytes };
     const server = net.createServer(
       { allowHalfOpen: true, noDelay: true, keepAlive, pauseOnConnect: isZeroCopy },
       (socket) => {
         acceptPriority.recordAccept();
         if (usesSpareDescriptor(socket, lastDescriptor)) return onError(refuseForLackOfDescriptors(socket));
         const connection = isZeroCopy ? acceptZeroCopy(socket, poll) : new NodeConnection(socket);
-        onConnection(queue === null ? connection : new PacedConnection(connection, queue));
+        onConnection(pacing === null ? connection : new PacedConnection(connection, pacing));
       },
     );
     return new Promise((resolve, reject) => {

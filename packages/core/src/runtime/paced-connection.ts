@@ -1,23 +1,33 @@
+import type { Socket } from "node:net";
 import { ConnectionWrapper } from "./connection-wrapper.ts";
 import type { InputQueue } from "./input-queue.ts";
-import type { Connection } from "./network.ts";
+import type { Connection, StartTls } from "./network.ts";
 import { PacedInput } from "./paced-input.ts";
 
-/** A connection whose chunks are delivered as its port's queue has time for them; see `ListenOptions.pacesInput`. */
+/** A connection whose chunks are delivered as its port's queue has time for them; see `ListenOptions.pacedChunkBytes`. */
 export class PacedConnection extends ConnectionWrapper {
   readonly #input: PacedInput;
   readonly #reader: { isReady: boolean };
   /** Whether the wrapped connection is paused because a chunk waits. */
   #isFull = false;
+  /** The socket under TLS, from `startTls` until the chunk that caused that call has been delivered. */
+  #upgraded: Socket | null = null;
 
-  constructor(connection: Connection, queue: InputQueue) {
+  constructor(connection: Connection, { queue, maxChunkBytes }: { queue: InputQueue; maxChunkBytes: number }) {
     super(connection);
     const reader = {
       queue,
       readsAtOnce: true,
       isReady: true,
       readPart: (bytes: Uint8Array) => {
-        this.onData(bytes);
+        const chunk = bytes.length > maxChunkBytes ? bytes.subarray(0, maxChunkBytes) : bytes;
+        this.onData(chunk);
+        const socket = this.#upgraded;
+        if (socket === null) return chunk.length;
+        // The rest is ciphertext, and so is what the socket has buffered while it was paused.
+        if (chunk !== bytes) socket.push(bytes.subarray(chunk.length));
+        if (socket.readableLength > 0) socket.push(socket.read(socket.readableLength));
+        this.#upgraded = null;
         return bytes.length;
       },
       readEnd: () => this.onEnd(),
@@ -40,6 +50,16 @@ export class PacedConnection extends ConnectionWrapper {
       this.#input.close();
       this.onClose(error);
     };
+  }
+
+  /** Call this only from `onData`. */
+  override startTls({ wrap }: StartTls): void {
+    super.startTls({
+      wrap: (socket, onSecure, attach) => {
+        this.#upgraded = socket;
+        return wrap(socket, onSecure, attach);
+      },
+    });
   }
 
   override pause(): void {

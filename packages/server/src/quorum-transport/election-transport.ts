@@ -160,6 +160,8 @@ export class ElectionTransport {
         listenForPeers({
           ...this.#options,
           addresses: this.#ownAddresses,
+          // A notification has about 50 bytes, and each can cause a reply.
+          pacedChunkBytes: 2048,
           onConnection: (connection) => this.#accept(connection),
           onError: (error) => this.#options.log.warn("could not accept an election connection", { error }),
         }),

@@ -26,6 +26,8 @@ export interface ListenForPeersOptions {
   onAllAddresses?: boolean;
   /** Passed to `Network.listen`. */
   zeroCopyReads?: boolean;
+  /** Passed to `Network.listen`. Default: a whole read. */
+  pacedChunkBytes?: number;
   /** Runs before the protocol starts, for example TLS. Default: none. */
   handshake?: Handshake;
   onConnection: (connection: Connection) => void;
@@ -84,9 +86,10 @@ export async function listenForPeers(options: ListenForPeersOptions): Promise<Pe
 
 async function listenAt(bindAddress: BindAddress, options: ListenForPeersOptions): Promise<Listener> {
   const { network, zeroCopyReads = false, handshake = plainHandshake, onConnection, onError } = options;
+  const { pacedChunkBytes = Number.POSITIVE_INFINITY } = options;
   const accept = (connection: Connection) => handshake.accept(connection, () => onConnection(connection));
   const extra = onError === undefined ? {} : { onError };
-  const limits = { zeroCopyReads, pacesInput: true, spareDescriptors: SPARE_DESCRIPTORS };
+  const limits = { zeroCopyReads, pacedChunkBytes, spareDescriptors: SPARE_DESCRIPTORS };
   try {
     return await network.listen({ ...bindAddress, ...limits, ...extra }, accept);
   } catch (error) {

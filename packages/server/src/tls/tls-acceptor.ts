@@ -44,11 +44,12 @@ const NO_TIMEOUT_MS = 2 ** 31 - 1;
  * maxClientCnxns, so that a flood from one address cannot cause that, and well below the default limit of 1,000 handshakes.
  */
 const BACKPRESSURE_LENGTH = 256;
+/** The time after which one accepted connection makes no further handshake continue. */
+const BACKPRESSURE_MS = 40;
 
-// These belong to the thread, because all ports share its event loop.
 const systemClock = new NodeClock();
+/** All ports of a thread share its event loop. */
 const allHandshakes = new RestGroup();
-const largeHandshakes = new InputQueue(systemClock, allHandshakes);
 
 /**
  * Runs the server side of the TLS handshake on the accepted sockets of one port, and verifies client certificates. Each port
@@ -61,8 +62,9 @@ export class TlsAcceptor {
   readonly #options: TlsAcceptorOptions;
   readonly #server: Server;
   readonly #queues: TlsQueues = {
+    hellos: new InputQueue(systemClock, allHandshakes),
     handshakes: new InputQueue(systemClock, allHandshakes),
-    largeHandshakes,
+    largeHandshakes: new InputQueue(systemClock, allHandshakes),
     records: new InputQueue(systemClock),
   };
   #context: TlsContext;
@@ -91,8 +93,11 @@ export class TlsAcceptor {
    * instead of being refused at the handshake limit and evicting the handshakes whose turn has come.
    */
   applyBackpressure(): void {
-    const { handshakes } = this.#queues;
-    while (handshakes.length > BACKPRESSURE_LENGTH && handshakes.runNextNow());
+    const { hellos, handshakes } = this.#queues;
+    const endMs = systemClock.monotonicMs() + BACKPRESSURE_MS;
+    while (hellos.length + handshakes.length > BACKPRESSURE_LENGTH && systemClock.monotonicMs() < endMs) {
+      if (!handshakes.forceNext()) hellos.forceNext();
+    }
   }
 
   /**

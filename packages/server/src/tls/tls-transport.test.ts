@@ -7,14 +7,16 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
-import { type Connection, InputQueue, VirtualClock } from "@vivarium/core/runtime";
-import { createTempDirectory, slowSteps } from "@vivarium/test-support";
+import { type Connection, InputQueue, silentLogger, VirtualClock } from "@vivarium/core/runtime";
+import { createTempDirectory, FakeConnection, slowSteps } from "@vivarium/test-support";
+import { openHandshakes } from "./open-handshakes.ts";
 import { issue, pemOf } from "./testing/certificates.ts";
-import { clientSettings, SecurePort, type Settings } from "./testing/secure-port.ts";
+import { clientSettings, configOf, SecurePort, type Settings } from "./testing/secure-port.ts";
 import { HANDSHAKE_RECORD } from "./tls-records.ts";
 import { LARGE_HANDSHAKE_BYTES, MAX_HANDSHAKE_BYTES, TlsTransport } from "./tls-transport.ts";
 
 const DATA_RECORD = 0x17;
+const noop = (): void => {};
 
 const record = (type: number, length: number) =>
   Buffer.from([type, 3, 3, length >> 8, length, ...Buffer.alloc(length)]);
@@ -24,6 +26,7 @@ const records = (count: number, type: number, length: number) => Buffer.concat(A
 function openTransport() {
   const clocks = { handshakes: new VirtualClock(), large: new VirtualClock(), records: new VirtualClock() };
   const queues = {
+    hellos: new InputQueue(clocks.handshakes),
     handshakes: new InputQueue(clocks.handshakes),
     largeHandshakes: new InputQueue(clocks.large),
     records: new InputQueue(clocks.records),
@@ -39,7 +42,7 @@ test("no handshake starts for a client that disconnects while it waits", async (
   const { clocks, queues, seen, socket } = openTransport();
   assert.equal(socket.push(record(HANDSHAKE_RECORD, 2000)), true, "a paused socket does not report its end");
   socket.push(null);
-  assert.equal(queues.handshakes.length, 0);
+  assert.equal(queues.hellos.length, 0);
   await clocks.handshakes.run(0);
   assert.deepEqual([seen.starts, socket.destroyed], [0, true]);
 });
@@ -137,5 +140,31 @@ test("the last flights of handshakes are spread over turns too", async (t) => {
   const { push } = port.accepted;
   port.accepted.push = (connection) => steps.take() && push.call(port.accepted, connection);
   const echoes = await Promise.all(Array.from({ length: 20 }, () => port.sendHello("bob.pem")));
-  assert.deepEqual([new Set(echoes), steps.mostPerTurn], [new Set(["hello"]), 1]);
+  assert.deepEqual(new Set(echoes), new Set(["hello"]));
+  // One handshake exhausts the budget for new input, and one that for waiting input.
+  assert.ok(steps.mostPerTurn <= 2, `${steps.mostPerTurn} handshakes in one turn`);
+});
+
+test("in a reconnection storm, connections are accepted no faster than handshakes start, even during a rest", async (t) => {
+  const { secureClients, close } = await openHandshakes({
+    config: configOf(clientSettings),
+    clock: new VirtualClock(),
+    logger: silentLogger,
+  });
+  t.after(close);
+  const steps = slowSteps(t, 50);
+  const sockets: Socket[] = [];
+  let started = 0;
+  // All of this happens in one turn, as if deferred work were held back for the burst.
+  for (let count = 1; count <= 400; count++) {
+    const socket = new Socket();
+    sockets.push(socket);
+    // The server's first response is an alert, because the record is not a ClientHello.
+    socket.write = () => (started = steps.take()) > 0;
+    const connection = new FakeConnection({ startTls: ({ wrap }) => void wrap(socket, noop, noop) });
+    secureClients.accept(connection, noop);
+    connection.onData(record(HANDSHAKE_RECORD, 8));
+    assert.ok(count - started <= 257, `${count} connections were accepted, but only ${started} handshakes started`);
+  }
+  for (const socket of sockets) socket.destroy();
 });

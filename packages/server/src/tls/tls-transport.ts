@@ -20,6 +20,9 @@ type Callback = (error?: Error | null) => void;
 
 /** The queues in which the input of a port's connections waits. */
 export interface TlsQueues {
+  /** Handshakes that have not started. */
+  readonly hellos: InputQueue;
+  /** Later messages. They do not wait behind new handshakes, because the server has already spent a signature on them. */
   readonly handshakes: InputQueue;
   readonly largeHandshakes: InputQueue;
   readonly records: InputQueue;
@@ -87,13 +90,14 @@ export class TlsTransport extends Duplex implements InputReader {
   }
 
   get queue(): InputQueue {
-    const { handshakes, largeHandshakes, records } = this.#options.queues;
+    const { hellos, handshakes, largeHandshakes, records } = this.#options.queues;
     if (this.#secured !== null) return records;
+    if (this.#handshakeBytes === 0) return hellos;
     return this.#handshakeBytes < LARGE_HANDSHAKE_BYTES ? handshakes : largeHandshakes;
   }
 
   get readsAtOnce(): boolean {
-    return this.#secured !== null;
+    return this.#secured !== null || (this.#handshakeBytes > 0 && this.queue.length === 0);
   }
 
   /** A paused TLS socket gets no more input. It would buffer up to 64 KiB, with an object for each record. */

@@ -10,10 +10,10 @@ const OPS = { ...OpCode, ...ExtendedOp };
 type OpName = keyof typeof OPS;
 
 const REQUEST_BYTES = 1_000_000;
-/** How many copies of a request are sent without waiting for a reply. */
-const PIPELINED = 8;
-/** The server compares each with each entry of an ACL. */
-const IDENTITIES = 50;
+/** How many copies of a request are sent without waiting for a reply. Large ones take long, so they get fewer. */
+const pipelinedCount = ({ record }: Request): number => (record.length < REQUEST_BYTES / 10 ? 8 : 2);
+/** The server compares each with each entry of an ACL. It would throttle many more. */
+const IDENTITIES = 20;
 
 const of =
   <T>(codec: Codec<T>, bodyOf: (path: string) => T) =>
@@ -168,7 +168,7 @@ export async function runOperations(attacker: Attacker, { paths: allPaths, nodes
     const requests = paths.toReversed().map((path) => ({ ...raw(OPS[name as OpName], recordOf(path)), ...xid }));
     await run(
       name,
-      requests.flatMap((request) => times(PIPELINED, () => request)),
+      requests.flatMap((request) => times(pipelinedCount(request), () => request)),
     );
   }
 }

@@ -106,7 +106,8 @@ function handshakeAttacks(): Attack[] {
   };
   const floods = {
     "long untrusted chains": chain(99, 20, "TLSv1.3"),
-    "long untrusted chains in TLS 1.2": chain(99, 20, "TLSv1.2"),
+    // These are just below the limit on a handshake's size.
+    "long untrusted chains in TLS 1.2": chain(75, 8, "TLSv1.2"),
     // These have the size of real chains, so a limit in bytes does not stop them.
     "medium untrusted chains": chain(25, 40, "TLSv1.3"),
     "short untrusted chains": chain(6, 120, "TLSv1.3"),

@@ -68,10 +68,15 @@ export class SecurePort {
     const log = new LogThrottle({ logger: logs.logger, clock });
     const stage = new HandshakeStage({ handshake: handshakes[portKind], limits, clock, log });
     securePort.#stage = stage;
-    const listener = await network.listen({ port: 0, host: "127.0.0.1", zeroCopyReads: true }, (connection) => {
-      securePort.arrived.push(connection);
-      stage.accept(connection, () => securePort.#echo(connection));
-    });
+    // A ClientHello is larger than this, so TLS starts in the middle of a read.
+    const pacing = portKind === "peers" && { pacedChunkBytes: 100 };
+    const listener = await network.listen(
+      { port: 0, host: "127.0.0.1", zeroCopyReads: true, ...pacing },
+      (connection) => {
+        securePort.arrived.push(connection);
+        stage.accept(connection, () => securePort.#echo(connection));
+      },
+    );
     securePort.port = listener.port;
     securePort.#close = async () => {
       await listener.close();

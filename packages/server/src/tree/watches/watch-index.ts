@@ -186,8 +186,9 @@ export class WatchIndex {
       if (!this.#consume(path, watcher)) remainingWatchers.push(watcher);
     }
     if (remainingWatchers.length === watchers.size) return;
-    this.#watchers.delete(path);
-    for (const watcher of remainingWatchers) this.#list(path, watcher);
+    const [first] = remainingWatchers;
+    if (first === undefined) this.#watchers.delete(path);
+    else this.#watchers.set(path, remainingWatchers.length === 1 ? first : new Set(remainingWatchers));
   }
 
   /**
