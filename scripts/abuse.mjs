@@ -11,7 +11,7 @@ const USAGE = `usage: npm run abuse -- [--seconds 1200] [--only single,memory,ht
                         [--turn-ms 1000] [--limit-mb 512] [--deadline-seconds 60] [--node VERSION]
                         [--seed N] [--shape JSON]
 
-  single  One attack at a time. Each runs at least once, however long that takes. --attack selects them by name.
+  single  One attack at a time, in a random order. --attack selects them by name, and without --seconds runs each once.
   memory  All attacks on memory at once, with a full tree and a paused follower.
   http    Generated HTTP requests. --seed and --shape select them.`;
 /** How the parts divide the time. */
@@ -32,7 +32,8 @@ const { values } = parseArgs({
   },
 });
 const parts = (values.only ?? (values.attack ? "single" : values.shape ? "http" : "single,memory,http")).split(",");
-const seconds = Number(values.seconds ?? (values.attack ? 1 : 1200));
+const seconds = Number(values.seconds ?? 1200);
+const runsEachOnce = values.attack !== undefined && values.seconds === undefined;
 const limits = {
   turnLimitMs: Number(values["turn-ms"]),
   limitBytes: Number(values["limit-mb"]) * 2 ** 20,
@@ -57,7 +58,7 @@ if (values.list) {
   process.exit(0);
 }
 const runners = {
-  single: (options) => tests.runSingleAttacks(attacks(), options),
+  single: (options) => tests.runSingleAttacks(attacks(), runsEachOnce ? options : { ...options, seed }),
   memory: tests.runMemoryAttacks,
   http: (options) =>
     tests.runHttpAttacks({ ...options, seed, restrictions: tests.parseRestrictions(values.shape ?? "{}") }),
@@ -68,9 +69,8 @@ const failed = [];
 let longest = tests.NO_TURN;
 for (const part of parts) {
   const options = { ...limits, seconds: Math.ceil((seconds * WEIGHTS[part]) / totalWeight) };
-  console.log(
-    `abuse: ${part}, ${options.seconds} s on Node.js ${process.versions.node}${part === "http" ? `, seed ${seed}` : ""}`,
-  );
+  const extent = part === "single" && runsEachOnce ? "each attack once" : `${options.seconds} s, seed ${seed}`;
+  console.log(`abuse: ${part}, ${extent}, on Node.js ${process.versions.node}`);
   try {
     const turn = await runners[part]({ ...options, onProgress: (line) => console.log(`  ${line}`) });
     longest = tests.longerTurn(longest, turn);

@@ -170,7 +170,7 @@ const entries = [
   },
   {
     name: "abuse-single",
-    nightly: ["20.19", "24"].map((version) => abuse(`--only single --node ${version} --seconds 600`)),
+    nightly: ["20.19", "24"].map((version) => abuse(`--attack . --node ${version}`)),
   },
   {
     name: "abuse-http",

@@ -24,6 +24,8 @@ const CHECK_INTERVAL_MS = 100;
 const IDLE_SHARE = 0.4;
 /** A leader that has waited this long for a core within one turn may be replaced through no fault of its own. */
 const STARVED_MS = 1000;
+/** How many times the limit on a turn a single long request may take. */
+const LONG_REQUEST_FACTOR = 10;
 
 /** The run has no result, but may have one with new servers. */
 export class InconclusiveRun extends Error {
@@ -75,6 +77,8 @@ interface Server {
 
 /** Three servers with `fastFailover`, whose leader is attacked. */
 export class AttackedEnsemble {
+  /** See `Attack.hasLongRequests`. */
+  allowsLongRequests = false;
   readonly #options: AbuseOptions;
   readonly #directory = mkdtempSync(join(tmpdir(), "vivarium-abuse-"));
   readonly #reports = new EventEmitter();
@@ -229,7 +233,7 @@ export class AttackedEnsemble {
       // A client can notice a crash or an election first, but those say more about the cause.
       // On a busy machine, an election also comes before a turn has used up its CPU time.
       const startCpuMs = this.leader.mainThreadTimes?.cpuMs ?? 0;
-      const isPastLimit = () => (this.leader.mainThreadTimes?.cpuMs ?? 0) > startCpuMs + this.#options.turnLimitMs;
+      const isPastLimit = () => (this.leader.mainThreadTimes?.cpuMs ?? 0) > startCpuMs + this.#turnLimitMs;
       while (!(isPastLimit() || (await this.#isIdle())));
       await sleep(5 * CHECK_INTERVAL_MS);
       this.#checkTurns();
@@ -238,8 +242,12 @@ export class AttackedEnsemble {
     }
   }
 
+  get #turnLimitMs(): number {
+    return this.#options.turnLimitMs * (this.allowsLongRequests ? LONG_REQUEST_FACTOR : 1);
+  }
+
   #checkTurns(): void {
-    const { turnLimitMs } = this.#options;
+    const turnLimitMs = this.#turnLimitMs;
     for (const server of this.#servers) {
       // A turn that does not end is never reported. The reports up to the last check have been read by now.
       const unreportedMs = server.checkedCpuMs - server.reportedCpuMs;

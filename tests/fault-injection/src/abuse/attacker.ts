@@ -35,6 +35,8 @@ export interface Attack {
    * addresses.
    */
   readonly sharesAddress?: boolean;
+  /** Whether single requests may take long. They cannot be split, and the unchanged epoch shows that they send heartbeats. */
+  readonly hasLongRequests?: boolean;
   round(attacker: Attacker): unknown;
 }
 

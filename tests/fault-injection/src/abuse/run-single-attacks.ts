@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { SeededRandom } from "@vivarium/core/runtime";
 import { CheckingClient } from "@vivarium/test-support/processes";
 import {
   type AbuseOptions,
@@ -36,14 +37,17 @@ export function selectAttacks(pattern: RegExp): Attack[] {
 }
 
 /**
- * Runs one attack at a time, so that a long turn has one cause. Each runs once, and they are then repeated until the
- * time is over. After a failure, the remaining attacks run against new servers. Returns the longest turn.
+ * Runs one attack at a time, so that a long turn has one cause. After a failure, the next attack runs against new
+ * servers. Returns the longest turn.
  *
+ * @param options.seed if it is set, the attacks run in a random order until the time is over; otherwise each runs once
  * @throws Error with all attacks under which a server broke a rule of `AttackedEnsemble`, or a well-behaved client
  *   lost service.
  */
-export async function runSingleAttacks(attacks: readonly Attack[], options: AbuseOptions): Promise<Turn> {
-  const endMs = performance.now() + 1000 * options.seconds;
+export async function runSingleAttacks(
+  attacks: readonly Attack[],
+  options: AbuseOptions & { readonly seed?: number },
+): Promise<Turn> {
   const failures: string[] = [];
   let longest = NO_TURN;
   let firstLogs: string | undefined;
@@ -63,9 +67,12 @@ export async function runSingleAttacks(attacks: readonly Attack[], options: Abus
       throw error;
     }
   };
-  const ordered = SETUPS.flatMap((setup) => attacks.filter((attack) => setupOf(attack) === setup));
-  for (let i = 0; i < ordered.length || (failures.length === 0 && performance.now() < endMs); i++) {
-    const attack = ordered[i % ordered.length] as Attack;
+  const { seed, seconds } = options;
+  const ordered =
+    seed === undefined
+      ? SETUPS.flatMap((setup) => attacks.filter((attack) => setupOf(attack) === setup))
+      : inRandomOrder(attacks, new SeededRandom(seed), performance.now() + 1000 * seconds);
+  for (const attack of ordered) {
     const startMs = performance.now();
     try {
       const turn = await untilConclusive(options, () => runAttack(attack));
@@ -80,6 +87,15 @@ export async function runSingleAttacks(attacks: readonly Attack[], options: Abus
   await stop();
   if (failures.length > 0) throw new Error([firstLogs ?? [], failures].flat().join("\n"));
   return longest;
+}
+
+/** Yields every attack before it repeats one. */
+function* inRandomOrder(attacks: readonly Attack[], random: SeededRandom, endMs: number): Generator<Attack> {
+  const remaining: Attack[] = [];
+  do {
+    if (remaining.length === 0) remaining.push(...attacks);
+    yield* remaining.splice(random.int(remaining.length), 1);
+  } while (performance.now() < endMs);
 }
 
 const setupOf = (attack: Attack): Setup => attack.setup ?? "plain";
@@ -119,8 +135,9 @@ class SetupRun {
     }
   }
 
-  async attack({ name, holdMs, sharesAddress, round }: Attack): Promise<Turn> {
+  async attack({ name, holdMs, sharesAddress, hasLongRequests = false, round }: Attack): Promise<Turn> {
     const { ensemble } = this;
+    ensemble.allowsLongRequests = hasLongRequests;
     const addresses = sharesAddress ? ["127.0.0.1"] : ADDRESSES;
     const attacker = new Attacker(ensemble.target, addresses, (step) => ensemble.attribute(`${name}: ${step}`));
     if (sharesAddress) await sleep(Math.max(0, this.#establishedMs - performance.now()));

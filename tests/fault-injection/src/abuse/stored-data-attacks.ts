@@ -49,6 +49,7 @@ function storeAndRead(name: string, nodesOf: () => StoredNode[], read: Reader): 
   return {
     name,
     holdMs: 0,
+    hasLongRequests: true,
     async round(attacker) {
       const { port } = attacker.target;
       const nodes = nodesOf();
