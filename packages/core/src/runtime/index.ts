@@ -52,7 +52,7 @@ export { clientKeyOf } from "./http-client-key.ts";
 export { isSameOrigin } from "./http-csrf-protection.ts";
 export { type HttpListener, type HttpListenOptions, hasUnknownHost, listenForHttp } from "./http-listener.ts";
 export { type CallerOrigin, InProcessNetwork } from "./in-process-network.ts";
-export { InputQueue, RestGroup } from "./input-queue.ts";
+export { InputQueue, type Rest } from "./input-queue.ts";
 export { type IoThreadContext, type IoThreadServices, runIoThread } from "./io-threads/run-io-thread.ts";
 export { threadHandshake } from "./io-threads/thread-handshake.ts";
 export { ThreadedNetwork, type ThreadedNetworkOptions } from "./io-threads/threaded-network.ts";

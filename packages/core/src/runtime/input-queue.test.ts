@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { InputQueue, RestGroup } from "./input-queue.ts";
+import { InputQueue } from "./input-queue.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
 /** A clock that also advances by the time that steps spend. */
@@ -63,23 +63,28 @@ test("addresses take turns, and a deleted or repeated step does not run", async 
   assert.equal(clock.log.join(" "), "a1 b1 c1 a3 b2 a4");
 });
 
-for (const [costMs, restMs] of [
-  [30, 0],
-  [300, 300],
-  [60_000, 500],
-] as const) {
-  test(`after a step of ${costMs} ms, a queue of a group rests for ${restMs} ms, and the others less`, async () => {
+for (const { costMs, cpuShare, expected } of [
+  { costMs: 30, cpuShare: 1, expected: { same: 0, sharing: 0, other: 0 } },
+  { costMs: 300, cpuShare: 0.1, expected: { same: 0, sharing: 0, other: 0 } },
+  { costMs: 300, cpuShare: 1, expected: { same: 310, sharing: 300, other: 10 } },
+  { costMs: 60_000, cpuShare: 1, expected: { same: 510, sharing: 500, other: 10 } },
+]) {
+  test(`after a step of ${costMs} ms with ${cpuShare} of a core, the queues rest for ${JSON.stringify(expected)}`, async () => {
     const clock = new WorkClock();
-    const group = new RestGroup();
-    const [queue, other] = [new InputQueue(clock, group), new InputQueue(clock, group)];
-    const waitedMs = new Map<string, number>();
-    const record = (name: string) => () => void waitedMs.set(name, clock.monotonicMs() - costMs);
-    queue.push("client", clock.step("long", costMs));
-    queue.push("client", record("same queue"));
-    other.push("client", record("other queue"));
+    const rests = { long: { untilMs: 0 }, short: { untilMs: 0 }, cpuMs: () => cpuShare * clock.spentMs };
+    const queues = {
+      same: new InputQueue(clock, rests),
+      sharing: new InputQueue(clock, rests),
+      other: new InputQueue(clock, { ...rests, long: { untilMs: 0 } }),
+    };
+    const waitedMs: Record<string, number> = {};
+    queues.same.push("client", clock.step("long", costMs));
+    for (const [name, queue] of Object.entries(queues)) {
+      queue.push("client", () => (waitedMs[name] = clock.monotonicMs() - costMs));
+    }
     await clock.run(0);
-    assert.equal(other.runNow(clock.step("new")), restMs === 0);
+    assert.deepEqual([queues.other.runNow(clock.step("new")), queues.same.forceNext()], [expected.other === 0, false]);
     await clock.run(1000);
-    assert.deepEqual(Object.fromEntries(waitedMs), { "same queue": restMs, "other queue": Math.min(restMs, 10) });
+    assert.deepEqual(waitedMs, expected);
   });
 }

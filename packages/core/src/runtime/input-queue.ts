@@ -1,4 +1,4 @@
-import { RoundRobinQueue } from "../base/index.ts";
+import { RoundRobinQueue, unreachable } from "../base/index.ts";
 import type { Clock } from "./clock.ts";
 import { nextTurn } from "./system-timers.ts";
 
@@ -6,17 +6,26 @@ import { nextTurn } from "./system-timers.ts";
 const BUDGET_MS = 8;
 /** After this much work on new input, a callback is scheduled to detect the end of the turn. Quiet turns schedule nothing. */
 const TURN_TRACKING_THRESHOLD_MS = 1;
-/** A step that takes longer than this is followed by a rest. */
+/** A step that takes more CPU time than this is followed by a rest. */
 const LONG_STEP_MS = 40;
-/** The longest rest, because a step also seems long if the process was paused during it. */
 const MAX_REST_MS = 500;
-/** How long the other queues of a group wait after a long step, so that a turn has at most one. */
-const GROUP_REST_MS = 10;
+/** How long all queues rest after a long step, so that a turn has at most one. */
+const SHORT_REST_MS = 10;
 
-/** Queues whose steps can be long and cannot be split, such as the steps of TLS handshakes. */
-export class RestGroup {
-  /** The monotonic time until which all queues of the group rest. */
-  untilMs = Number.NEGATIVE_INFINITY;
+/** A time during which the queues that share it run no step. */
+export interface Rest {
+  /** When it ends, in monotonic milliseconds. */
+  untilMs: number;
+}
+
+/** For a queue whose steps can be long and cannot be split, such as the steps of TLS handshakes. */
+export interface RestOptions {
+  /** Lasts as long as the long step before it. The queues that share it spend at most half of the time in such steps. */
+  readonly long: Rest;
+  /** Lasts for the remainder of the turn. All queues of a thread share it. */
+  readonly short: Rest;
+  /** The CPU time that the process has used. A step is not long just because the process was paused or throttled. */
+  cpuMs(): number;
 }
 
 /** Processes a bounded part of one connection's input. */
@@ -30,25 +39,24 @@ export type InputStep = () => void;
  *
  * New input has its own budget, so a client that sends little does not wait behind those that send much.
  *
- * A queue with a {@link RestGroup} rests after a long step for as long as that took. Its long steps then get at most
- * half of the time.
- *
  * @example
  * if (!queue.runNow(step)) queue.push(address, step);
  */
 export class InputQueue {
   readonly #clock: Pick<Clock, "defer" | "monotonicMs" | "setTimer">;
-  readonly #group: RestGroup | undefined;
+  readonly #rests: RestOptions | undefined;
   readonly #steps = new RoundRobinQueue<InputStep>();
   #length = 0;
   /** The time that `runNow` has used since the last detected end of a turn. */
   #usedMs = 0;
+  #stepStartCpuMs = 0;
+  /** The queue that has caused a rest waits a little longer than the others that share it, so that those go first. */
   #restUntilMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
 
-  constructor(clock: Pick<Clock, "defer" | "monotonicMs" | "setTimer">, group?: RestGroup) {
+  constructor(clock: Pick<Clock, "defer" | "monotonicMs" | "setTimer">, rests?: RestOptions) {
     this.#clock = clock;
-    this.#group = group;
+    this.#rests = rests;
   }
 
   get length(): number {
@@ -60,7 +68,7 @@ export class InputQueue {
     if (this.#usedMs >= BUDGET_MS) return false;
     const startMs = this.#clock.monotonicMs();
     if (this.#restMs(startMs) > 0) return false;
-    step();
+    this.#run(step);
     const wasTracked = this.#usedMs >= TURN_TRACKING_THRESHOLD_MS;
     this.#usedMs += this.#endStep(startMs) - startMs;
     // Not `defer`, which can wait for many turns while connections are accepted.
@@ -68,10 +76,10 @@ export class InputQueue {
     return true;
   }
 
-  /** Runs the step that is next, even if the turn has no time left or the queue rests. Returns false if there is none. */
+  /** Runs the step that is next, even if the turn has no time left. Returns false if there is none, or during a rest. */
   forceNext(): boolean {
-    if (this.#length === 0) return false;
     const startMs = this.#clock.monotonicMs();
+    if (this.#length === 0 || this.#restMs(startMs) > 0) return false;
     this.#runNext();
     this.#endStep(startMs);
     return true;
@@ -98,7 +106,12 @@ export class InputQueue {
 
   #runNext(): void {
     this.#length--;
-    this.#steps.shift()?.();
+    this.#run(this.#steps.shift() ?? unreachable("the length counts the waiting steps"));
+  }
+
+  #run(step: InputStep): void {
+    if (this.#rests !== undefined) this.#stepStartCpuMs = this.#rests.cpuMs();
+    step();
   }
 
   readonly #runWaiting = (): void => {
@@ -121,14 +134,18 @@ export class InputQueue {
   /** Starts a rest if one is due. Returns the current time. */
   #endStep(startMs: number): number {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#group !== undefined && nowMs - startMs > LONG_STEP_MS) {
-      this.#restUntilMs = nowMs + Math.min(nowMs - startMs, MAX_REST_MS);
-      this.#group.untilMs = nowMs + GROUP_REST_MS;
-    }
+    const rests = this.#rests;
+    if (rests === undefined || nowMs - startMs <= LONG_STEP_MS) return nowMs;
+    const stepMs = Math.min(nowMs - startMs, rests.cpuMs() - this.#stepStartCpuMs);
+    if (stepMs <= LONG_STEP_MS) return nowMs;
+    rests.short.untilMs = nowMs + SHORT_REST_MS;
+    rests.long.untilMs = nowMs + Math.min(stepMs, MAX_REST_MS);
+    this.#restUntilMs = rests.long.untilMs + SHORT_REST_MS;
     return nowMs;
   }
 
   #restMs(nowMs: number): number {
-    return this.#group === undefined ? 0 : Math.max(this.#restUntilMs, this.#group.untilMs) - nowMs;
+    const rests = this.#rests;
+    return rests === undefined ? 0 : Math.max(this.#restUntilMs, rests.long.untilMs, rests.short.untilMs) - nowMs;
   }
 }

@@ -50,9 +50,9 @@ export class PacedInput {
     const reader = this.#reader;
     let earlier = this.#unread;
     let rest = chunk;
-    if (earlier.length === 0 && reader.readsAtOnce) {
+    if (earlier.length === 0) {
       this.#unread = chunk;
-      while (this.#unread.length > 0 && reader.isReady && reader.queue.runNow(this.#readPart));
+      while (this.#unread.length > 0 && reader.readsAtOnce && reader.isReady && reader.queue.runNow(this.#readPart));
       if (this.#unread.length === 0) return true;
       [earlier, rest] = [NO_BYTES, this.#unread];
     }

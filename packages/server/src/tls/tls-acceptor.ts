@@ -2,7 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
-import { InputQueue, NodeClock, preserveClientChains, RestGroup } from "@vivarium/core/runtime";
+import { InputQueue, NodeClock, preserveClientChains, type Rest } from "@vivarium/core/runtime";
 import { allowsRole } from "./certificate-checks.ts";
 import { isSameAuthority } from "./certificate-path.ts";
 import { clientCertificateProblem, isValidForClientAuth } from "./client-certificate.ts";
@@ -41,19 +41,29 @@ export interface HandshakeCallbacks {
 const NO_TIMEOUT_MS = 2 ** 31 - 1;
 /**
  * The number of waiting handshakes above which connections are accepted more slowly. It is well above the default
- * maxClientCnxns, so that a flood from one address cannot cause that, and well below the default limit of 1,000 handshakes.
+ * maxClientCnxns, so that one client cannot cause that, and well below the default limit of 1,000 handshakes.
  */
 const BACKPRESSURE_LENGTH = 256;
 /** The time after which one accepted connection makes no further handshake continue. */
 const BACKPRESSURE_MS = 40;
 
 const systemClock = new NodeClock();
-/** All ports of a thread share its event loop. */
-const allHandshakes = new RestGroup();
+// All ports of a thread share these, because they share its event loop.
+const restOfAllHandshakes: Rest = { untilMs: 0 };
+const restOfLargeHandshakes: Rest = { untilMs: 0 };
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
+function handshakeQueue(long: Rest = { untilMs: 0 }): InputQueue {
+  return new InputQueue(systemClock, { long, short: restOfAllHandshakes, cpuMs });
+}
 
 /**
- * Runs the server side of the TLS handshake on the accepted sockets of one port, and verifies client certificates. Each port
- * has its own queues, so that a member does not wait behind a reconnection storm of clients.
+ * Runs the server side of the TLS handshake on accepted sockets, and verifies client certificates. Clients, members and each
+ * HTTPS port have their own acceptor, with its own queues, so that a member does not wait behind a reconnection storm.
  *
  * Node.js verifies client certificates only for the connections of a `tls.Server`, so each connection is injected into a
  * server that never listens.
@@ -62,9 +72,9 @@ export class TlsAcceptor {
   readonly #options: TlsAcceptorOptions;
   readonly #server: Server;
   readonly #queues: TlsQueues = {
-    hellos: new InputQueue(systemClock, allHandshakes),
-    handshakes: new InputQueue(systemClock, allHandshakes),
-    largeHandshakes: new InputQueue(systemClock, allHandshakes),
+    hellos: handshakeQueue(),
+    handshakes: handshakeQueue(),
+    largeHandshakes: handshakeQueue(restOfLargeHandshakes),
     records: new InputQueue(systemClock),
   };
   #context: TlsContext;
@@ -96,7 +106,7 @@ export class TlsAcceptor {
     const { hellos, handshakes } = this.#queues;
     const endMs = systemClock.monotonicMs() + BACKPRESSURE_MS;
     while (hellos.length + handshakes.length > BACKPRESSURE_LENGTH && systemClock.monotonicMs() < endMs) {
-      if (!handshakes.forceNext()) hellos.forceNext();
+      if (!handshakes.forceNext() && !hellos.forceNext()) return;
     }
   }
 

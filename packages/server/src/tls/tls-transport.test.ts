@@ -145,7 +145,7 @@ test("the last flights of handshakes are spread over turns too", async (t) => {
   assert.ok(steps.mostPerTurn <= 2, `${steps.mostPerTurn} handshakes in one turn`);
 });
 
-test("in a reconnection storm, connections are accepted no faster than handshakes start, even during a rest", async (t) => {
+test("in a reconnection storm, connections are accepted no faster than handshakes start, even with little CPU", async (t) => {
   const { secureClients, close } = await openHandshakes({
     config: configOf(clientSettings),
     clock: new VirtualClock(),

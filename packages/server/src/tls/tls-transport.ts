@@ -20,7 +20,7 @@ type Callback = (error?: Error | null) => void;
 
 /** The queues in which the input of a port's connections waits. */
 export interface TlsQueues {
-  /** Handshakes that have not started. */
+  /** Handshakes that the server has not answered yet. */
   readonly hellos: InputQueue;
   /** Later messages. They do not wait behind new handshakes, because the server has already spent a signature on them. */
   readonly handshakes: InputQueue;
@@ -51,6 +51,7 @@ export class TlsTransport extends Duplex implements InputReader {
   readonly #records = new RecordScanner();
   readonly #restartSocket: Socket["_read"];
   #handshakeBytes = 0;
+  #hasAnswered = false;
   /** The TLS socket, once its handshake is complete. */
   #secured: Socket | null = null;
   /** Whether the TLS socket has stopped reading. */
@@ -92,12 +93,12 @@ export class TlsTransport extends Duplex implements InputReader {
   get queue(): InputQueue {
     const { hellos, handshakes, largeHandshakes, records } = this.#options.queues;
     if (this.#secured !== null) return records;
-    if (this.#handshakeBytes === 0) return hellos;
-    return this.#handshakeBytes < LARGE_HANDSHAKE_BYTES ? handshakes : largeHandshakes;
+    if (this.#handshakeBytes >= LARGE_HANDSHAKE_BYTES) return largeHandshakes;
+    return this.#hasAnswered ? handshakes : hellos;
   }
 
   get readsAtOnce(): boolean {
-    return this.#secured !== null || (this.#handshakeBytes > 0 && this.queue.length === 0);
+    return this.#secured !== null || (this.#hasAnswered && this.queue.length === 0);
   }
 
   /** A paused TLS socket gets no more input. It would buffer up to 64 KiB, with an object for each record. */
@@ -174,6 +175,7 @@ export class TlsTransport extends Duplex implements InputReader {
   // Output goes straight to the TCP socket, which has a queue of its own.
 
   override write(chunk: Buffer, encoding?: BufferEncoding | Callback, callback?: Callback): boolean {
+    this.#hasAnswered = true;
     return this.#options.socket.write(chunk, typeof encoding === "function" ? encoding : callback);
   }
 
