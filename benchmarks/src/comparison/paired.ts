@@ -4,13 +4,15 @@
  * Two kinds of noise hide such a difference. The machine's speed drifts within seconds, so both targets run at the same
  * time and receive short loads in turn. Two processes of the same version can differ by 10%, so each round starts new ones.
  */
-import { untilServing } from "./server-probes.ts";
+import { dirname } from "node:path";
+import { settle, untilServing } from "./server-probes.ts";
 import { summarize } from "./spread.ts";
 import { inOrderOfRound } from "./suite.ts";
 import { leaderFirst, ONE_WRITE, WITHOUT_PROBE } from "./suites/sequential.ts";
+import { CLIENT_CERTIFICATE, secureSettings } from "./suites/tls.ts";
 import { markdownTable } from "./table.ts";
 import type { Target } from "./target.ts";
-import { type Load, type LoadedServer, type LoadResult, runLoad } from "./zkload.ts";
+import { buildZkload, type Load, type LoadedServer, type LoadResult, runLoad } from "./zkload.ts";
 
 const PAIRS_PER_ROUND = 8;
 const SHORT_LOAD = { sizeBytes: 1024, seconds: 0.3, leadInSeconds: 0.1 };
@@ -20,7 +22,7 @@ const JVM_WARM_UP_SECONDS = 6;
 
 type Workload = { readonly title: string; readonly usesFollower?: boolean } & Pick<
   Load,
-  "connections" | "window" | "readPercent"
+  "connections" | "window" | "readPercent" | "certificate"
 >;
 type Measured = Pick<LoadResult, "ops_s" | "cpu_us">;
 
@@ -38,6 +40,14 @@ const SETUPS: readonly { start(target: Target): Promise<Deployment>; readonly wo
       { title: "Reads: 500 × 1", connections: 500, window: 1, readPercent: 100 },
       { title: "Writes: 500 × 1", connections: 500, window: 1, readPercent: 0 },
     ],
+  },
+  {
+    start: startSecureServer,
+    workloads: [
+      { title: "TLS, pipelined reads: 50 × 20", connections: 50, window: 20, readPercent: 100 },
+      { title: "TLS, pipelined writes: 50 × 20", connections: 50, window: 20, readPercent: 0 },
+      { title: "TLS, reads: 50 × 1", connections: 50, window: 1, readPercent: 100 },
+    ].map((workload) => ({ ...workload, certificate: CLIENT_CERTIFICATE })),
   },
   {
     start: startThreeServers,
@@ -61,6 +71,7 @@ export interface PairedOptions {
 /** Returns a table of the first target's results divided by the second's: the median of the rounds, and their range. */
 export async function comparePaired({ targets, rounds, zkload, onProgress }: PairedOptions): Promise<string> {
   const ratios = new Map<string, Measured[]>();
+  const secureZkload = await buildZkload(dirname(zkload), "tls");
   for (let round = 1; round <= rounds; round++) {
     for (const { start, workloads } of SETUPS) {
       const deployments = new Map<Target, Deployment>();
@@ -71,11 +82,15 @@ export async function comparePaired({ targets, rounds, zkload, onProgress }: Pai
             const { servers } = deployments.get(target) as Deployment;
             const warmUpSeconds = target.isJvm ? JVM_WARM_UP_SECONDS : WARM_UP_SECONDS;
             const seconds = isWarmUp ? warmUpSeconds * servers.length : SHORT_LOAD.seconds;
-            return runLoad(zkload, usesFollower ? servers.toReversed() : servers, {
-              ...workload,
-              ...SHORT_LOAD,
-              seconds,
-            });
+            return runLoad(
+              workload.certificate === undefined ? zkload : secureZkload,
+              usesFollower ? servers.toReversed() : servers,
+              {
+                ...workload,
+                ...SHORT_LOAD,
+                seconds,
+              },
+            );
           };
           for (const target of deployments.keys()) await load(target, true);
           const ratio = await pairedRatio(targets, load);
@@ -117,6 +132,16 @@ async function startOneServer(target: Target): Promise<Deployment> {
   const server = await target.start(undefined, {}, WITHOUT_PROBE);
   await untilServing(server.port);
   return { servers: [server], end: () => server.stop().then(() => target.remove(server.dataDir)) };
+}
+
+async function startSecureServer(target: Target): Promise<Deployment> {
+  const settings = await secureSettings();
+  const server = await target.start(undefined, settings, WITHOUT_PROBE);
+  await untilServing(server.port);
+  // Apache ZooKeeper opens the TLS port shortly after the plaintext port.
+  await settle();
+  const servers = [{ pid: server.pid, port: settings.secureClientPort }];
+  return { servers, end: () => server.stop().then(() => target.remove(server.dataDir)) };
 }
 
 async function startThreeServers(target: Target): Promise<Deployment> {

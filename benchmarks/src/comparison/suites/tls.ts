@@ -46,21 +46,26 @@ export const handshakes: Suite = {
   run: (context) => withSecureServer(context, connections),
 };
 
+/** Returns the settings of a port with mutual TLS, on a free port number. */
+export async function secureSettings() {
+  return {
+    secureClientPort: await freePort(),
+    secureClientPortAddress: HOST,
+    serverCnxnFactory: "org.apache.zookeeper.server.NettyServerCnxnFactory",
+    "ssl.keyStore.location": pem("server"),
+    "ssl.trustStore.location": pem("ca"),
+  };
+}
+
 /** Like `withServer`, for a server that also has a TLS port. */
 export async function withSecureServer(
   context: RunContext,
   work: (context: RunContext, secure: SecureServer, plain: RunningServer) => Promise<void>,
   more: Settings = {},
 ): Promise<void> {
-  const port = await freePort();
-  const settings = {
-    secureClientPort: port,
-    secureClientPortAddress: HOST,
-    serverCnxnFactory: "org.apache.zookeeper.server.NettyServerCnxnFactory",
-    "ssl.keyStore.location": pem("server"),
-    "ssl.trustStore.location": pem("ca"),
-    ...more,
-  };
+  const secure = await secureSettings();
+  const port = secure.secureClientPort;
+  const settings = { ...secure, ...more };
   // Apache ZooKeeper opens the TLS port shortly after the plaintext port.
   await withServer(context, (plain) => settle().then(() => work(context, { pid: plain.pid, port }, plain)), settings);
 }
