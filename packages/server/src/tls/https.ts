@@ -1,5 +1,6 @@
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
 import {
   type Clock,
@@ -163,7 +164,10 @@ export class Https {
   async #problemOf(secured: TLSSocket, verify: () => string | null): Promise<string | null> {
     const { revocations } = this.#context;
     const problem = verify();
-    if (problem !== null || revocations === null) return problem;
+    // The handshake's last write completes within two turns. An error response behind it would be lost when its socket is destroyed.
+    await nextTurn();
+    await nextTurn();
+    if (problem !== null || revocations === null || secured.destroyed) return problem;
     const chain = chainOf(secured);
     return chain === null ? null : revocations.problemOf(chain);
   }

@@ -49,7 +49,7 @@ test("no handshake starts for a client that disconnects while it waits", async (
 
 test("a handshake waits for its turn, continues among the large ones, and ends at its limit", async () => {
   const { clocks, seen, socket } = openTransport();
-  assert.equal(socket.push(records(4, HANDSHAKE_RECORD, 16_000)), false);
+  assert.equal(socket.push(records(4, HANDSHAKE_RECORD, (16 << 10) - 5)), false);
   assert.deepEqual(seen, { starts: 0, bytes: 0, error: "" });
   await clocks.handshakes.run(0);
   assert.deepEqual(seen, { starts: 1, bytes: LARGE_HANDSHAKE_BYTES, error: "" });
@@ -93,6 +93,21 @@ for (const maxVersion of ["TLSv1.2", "TLSv1.3"]) {
       assert.equal(/shorter certificate chain/.test(port.problems.join()), expected === "closed");
     });
   }
+}
+
+for (const maxVersion of ["TLSv1.2", "TLSv1.3"]) {
+  test(`with ${maxVersion}, a forged certificate of any size, followed by data, closes only its connection`, async (t) => {
+    const [ca, forger] = [issue("ca", { isCa: true }), issue("ca", { isCa: true })];
+    const trustStore = join(createTempDirectory(), "ca.pem");
+    writeFileSync(trustStore, pemOf([], [ca]));
+    const port = await openPort(t, { "ssl.trustStore.location": trustStore });
+    for (let size = 1; size < 1200; size += 60) {
+      const pem = pemOf([issue("client", { issuer: forger, hosts: ["h".repeat(size)] })]);
+      const client = port.connect(null, { key: pem, cert: pem, maxVersion });
+      client.write("h".repeat(size));
+      assert.equal(await port.echoFrom(client), "closed");
+    }
+  });
 }
 
 test("data that arrives together with the end of the handshake does not count towards its limit", async (t) => {

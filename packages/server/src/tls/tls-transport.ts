@@ -10,7 +10,11 @@ import { HANDSHAKE_RECORD, RecordScanner } from "./tls-records.ts";
 export const MAX_HANDSHAKE_BYTES = 40 << 10;
 /** A handshake that is larger than this continues in the queue for large ones. Most have less than 5 KiB. */
 export const LARGE_HANDSHAKE_BYTES = 8 << 10;
-/** The most records in one step. A record costs about as much with one byte as with a thousand. */
+/** The smallest input buffer of a TLS socket in Node.js. */
+const HANDSHAKE_PART_BYTES = 1 << 10;
+/** The most bytes in the first step. A ClientHello with a post-quantum key has about half as many. */
+const MAX_HELLO_BYTES = 4 << 10;
+/** The most records in one step after the handshake. A record costs about as much with one byte as with a thousand. */
 const RECORDS_PER_STEP = 16;
 
 const TOO_LARGE = `it sent more than ${MAX_HANDSHAKE_BYTES >> 10} KiB in its TLS handshake: give it a shorter certificate chain`;
@@ -52,6 +56,7 @@ export class TlsTransport extends Duplex implements InputReader {
   readonly #restartSocket: Socket["_read"];
   #handshakeBytes = 0;
   #hasAnswered = false;
+  #awaitsMicrotasks = false;
   /** The TLS socket, once its handshake is complete. */
   #secured: Socket | null = null;
   /** Whether the TLS socket has stopped reading. */
@@ -104,29 +109,41 @@ export class TlsTransport extends Duplex implements InputReader {
   /** A paused TLS socket gets no more input. It would buffer up to 64 KiB, with an object for each record. */
   get isReady(): boolean {
     const secured = this.#secured;
-    return !this.#isStopped && (secured === null || secured.readableFlowing === true || secured.readableLength === 0);
+    if (this.#isStopped || this.#awaitsMicrotasks) return false;
+    return secured === null || secured.readableFlowing === true || secured.readableLength === 0;
   }
 
   readPart(bytes: Uint8Array): number {
     return this.#secured === null ? this.#readHandshake(bytes) : this.#readRecords(bytes);
   }
 
-  /** Passes on one record at a time, because those that follow the handshake do not count towards its limit. */
+  /**
+   * Two quirks of Node.js decide how a handshake is split:
+   *
+   * - It closes a failed handshake only in a microtask, and throws if it decrypts data before that. Each part therefore
+   *   waits for the microtasks of the previous one, and is so small that Node.js does not split it again.
+   * - It fails a handshake that has to wait for input after OpenSSL has tried the wrong one of two CAs with the same name. The
+   *   parts are therefore counted from the end, which keeps the end of the chain together with the last messages.
+   */
   #readHandshake(bytes: Uint8Array): number {
     const earlierBytes = this.#handshakeBytes;
-    const limitBytes = earlierBytes < LARGE_HANDSHAKE_BYTES ? LARGE_HANDSHAKE_BYTES : MAX_HANDSHAKE_BYTES;
-    if (earlierBytes === limitBytes) return this.#refuse(TOO_LARGE);
+    if (earlierBytes >= MAX_HANDSHAKE_BYTES) return this.#refuse(TOO_LARGE);
     if (earlierBytes === 0) this.#options.onStart();
-    const part = bytes.subarray(0, limitBytes - earlierBytes);
-    let end = 0;
-    for (let count = 0; count < RECORDS_PER_STEP && end < part.length; count++) {
-      if (this.#secured !== null || this.destroyed) break;
-      const start = end;
-      end = this.#records.scan(part, start);
-      this.emit("data", part.subarray(start, end));
-    }
-    this.#handshakeBytes += end;
-    return end;
+    // Node.js sizes its buffer for the first part.
+    const length =
+      earlierBytes === 0
+        ? Math.min(bytes.length, MAX_HELLO_BYTES)
+        : bytes.length % HANDSHAKE_PART_BYTES || HANDSHAKE_PART_BYTES;
+    const part = bytes.subarray(0, length);
+    for (let offset = 0; offset < length; ) offset = this.#records.scan(part, offset);
+    this.#handshakeBytes += length;
+    this.emit("data", part);
+    this.#awaitsMicrotasks = true;
+    void Promise.resolve().then(() => {
+      this.#awaitsMicrotasks = false;
+      this.#input.wake();
+    });
+    return length;
   }
 
   #readRecords(bytes: Uint8Array): number {
@@ -135,9 +152,10 @@ export class TlsTransport extends Duplex implements InputReader {
       const start = end;
       end = this.#records.scan(bytes, start);
       // OpenSSL refuses each attempt to renegotiate with an alert, and Node.js queues those without a limit.
-      if (this.#records.type === HANDSHAKE_RECORD) this.#handshakeBytes += end - start;
+      if (this.#records.type !== HANDSHAKE_RECORD) continue;
+      this.#handshakeBytes += end - start;
+      if (this.#handshakeBytes > MAX_HANDSHAKE_BYTES) return this.#refuse(RENEGOTIATES);
     }
-    if (this.#handshakeBytes > MAX_HANDSHAKE_BYTES) return this.#refuse(RENEGOTIATES);
     // Unlike `push`, this is always synchronous, so the chunk may be borrowed and its cost is charged to this step.
     this.emit("data", end === bytes.length ? bytes : bytes.subarray(0, end));
     return end;
