@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { Socket } from "node:net";
 import { join } from "node:path";
+import { Duplex } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
@@ -71,6 +72,21 @@ for (const [type, expected] of [
     assert.match(seen.error, expected);
   });
 }
+
+test("no record reaches OpenSSL while the TLS socket shuts its stream down", async () => {
+  const { clocks, seen, socket, transport } = openTransport();
+  let finish = noop;
+  const secured = new Duplex({ read: noop, final: (done) => (finish = done) });
+  transport.onSecure(secured as Socket);
+  secured.end();
+  socket.push(record(DATA_RECORD, 40));
+  await clocks.records.run(0);
+  assert.equal(seen.bytes, 0);
+  finish();
+  await once(secured, "finish");
+  await clocks.records.run(0);
+  assert.equal(seen.bytes, 45);
+});
 
 async function openPort(t: TestContext, settings: Settings = {}): Promise<SecurePort> {
   const port = await SecurePort.open({ ...clientSettings, ioThreads: 0, ...settings });

@@ -92,7 +92,8 @@ export class TlsTransport extends Duplex implements InputReader {
   /** Call this when the handshake is complete. */
   onSecure(secured: Socket): void {
     this.#secured = secured;
-    secured.on("resume", () => this.#input.wake());
+    const wake = () => this.#input.wake();
+    secured.on("resume", wake).on("finish", wake);
   }
 
   get queue(): InputQueue {
@@ -106,11 +107,14 @@ export class TlsTransport extends Duplex implements InputReader {
     return this.#secured !== null || (this.#hasAnswered && this.queue.length === 0);
   }
 
-  /** A paused TLS socket gets no more input. It would buffer up to 64 KiB, with an object for each record. */
   get isReady(): boolean {
     const secured = this.#secured;
     if (this.#isStopped || this.#awaitsMicrotasks) return false;
-    return secured === null || secured.readableFlowing === true || secured.readableLength === 0;
+    if (secured === null) return true;
+    // Input can make OpenSSL write an alert, and Node.js fails an assertion if that happens while it ends the stream.
+    if (secured.writableEnded && secured.writableLength === 0 && !secured.writableFinished) return false;
+    // A paused TLS socket would buffer up to 64 KiB, with an object for each record.
+    return secured.readableFlowing === true || secured.readableLength === 0;
   }
 
   readPart(bytes: Uint8Array): number {
@@ -123,7 +127,8 @@ export class TlsTransport extends Duplex implements InputReader {
    * - It closes a failed handshake only in a microtask, and throws if it decrypts data before that. Each part therefore
    *   waits for the microtasks of the previous one, and is so small that Node.js does not split it again.
    * - It fails a handshake that has to wait for input after OpenSSL has tried the wrong one of two CAs with the same name. The
-   *   parts are therefore counted from the end, which keeps the end of the chain together with the last messages.
+   *   parts are therefore counted from the end, which keeps the end of the chain together with the last messages,
+   *   unless much data follows them.
    */
   #readHandshake(bytes: Uint8Array): number {
     const earlierBytes = this.#handshakeBytes;
