@@ -1,6 +1,5 @@
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
 import {
   type Clock,
@@ -9,6 +8,7 @@ import {
   LogThrottle,
   reportHandshakeException,
   type Security,
+  yieldToEventLoop,
 } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
 import { certificateOf, chainOf } from "./client-certificate.ts";
@@ -165,8 +165,8 @@ export class Https {
     const { revocations } = this.#context;
     const problem = verify();
     // The handshake's last write completes within two turns. An error response behind it would be lost when its socket is destroyed.
-    await nextTurn();
-    await nextTurn();
+    await yieldToEventLoop();
+    await yieldToEventLoop();
     if (problem !== null || revocations === null || secured.destroyed) return problem;
     const chain = chainOf(secured);
     return chain === null ? null : revocations.problemOf(chain);

@@ -191,7 +191,10 @@ test("in a reconnection storm, connections are accepted no faster than handshake
     const socket = new Socket();
     sockets.push(socket);
     // The server's first response is an alert, because the record is not a ClientHello.
-    socket.write = () => (started = steps.take()) > 0;
+    socket.write = () => {
+      started = steps.take();
+      return true;
+    };
     const connection = new FakeConnection({ startTls: ({ wrap }) => void wrap(socket, noop, noop) });
     secureClients.accept(connection, noop);
     connection.onData(record(HANDSHAKE_RECORD, 8));
