@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
-import { clientKeyOf, type InputQueue, type InputReader, PacedInput } from "@vivarium/core/runtime";
+import { clientKeyOf, freeMemory, type InputQueue, type InputReader, PacedInput } from "@vivarium/core/runtime";
 import { HANDSHAKE_RECORD, RecordScanner } from "./tls-records.ts";
 
 /**
@@ -16,6 +16,8 @@ const HANDSHAKE_PART_BYTES = 1 << 10;
 const MAX_HELLO_BYTES = 4 << 10;
 /** The most records in one step after the handshake. A record costs about as much with one byte as with a thousand. */
 const RECORDS_PER_STEP = 16;
+/** Smaller output is left to the garbage collector, which costs less than freeing it. */
+const FREED_OUTPUT_BYTES = 4 << 10;
 
 const TOO_LARGE = `it sent more than ${MAX_HANDSHAKE_BYTES >> 10} KiB in its TLS handshake: give it a shorter certificate chain`;
 const RENEGOTIATES = "it keeps trying to renegotiate TLS, which this server does not allow";
@@ -199,7 +201,14 @@ export class TlsTransport extends Duplex implements InputReader {
 
   override write(chunk: Buffer, encoding?: BufferEncoding | Callback, callback?: Callback): boolean {
     this.#hasAnswered = true;
-    return this.#options.socket.write(chunk, typeof encoding === "function" ? encoding : callback);
+    const { socket } = this.#options;
+    const onSent = typeof encoding === "function" ? encoding : callback;
+    if (chunk.length < FREED_OUTPUT_BYTES) return socket.write(chunk, onSent);
+    // Node.js makes a copy for each write. Once it is freed, the next copy reuses memory that is still in the CPU's cache.
+    return socket.write(chunk, (error) => {
+      if (!error) freeMemory(chunk);
+      onSent?.(error);
+    });
   }
 
   override cork(): void {
