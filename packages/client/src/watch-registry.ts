@@ -162,10 +162,21 @@ export class WatchRegistry {
   persistentWatchersOf(type: NodeEvent["type"], path: string): PersistentWatcher[] {
     const watchers = [...watchersAt(this.#persistent, path)];
     if (type === "childrenChanged" || this.#recursive.size === 0) return watchers;
-    for (let ancestor = path; ; ancestor = parentOf(ancestor)) {
-      for (const watcher of watchersAt(this.#recursive, ancestor)) watchers.push(watcher);
-      if (ancestor === "/") return watchers;
+    for (const top of this.#possibleTopsOf(path)) {
+      for (const watcher of watchersAt(this.#recursive, top)) watchers.push(watcher);
     }
+    return watchers;
+  }
+
+  /** Returns the paths at or above `path` that may have a recursive watch, deepest first. */
+  #possibleTopsOf(path: string): string[] {
+    // Looking up every ancestor is quadratic in the length of the path, which any client of the server can choose.
+    if (this.#recursive.size < path.length) {
+      return [...this.#recursive.keys()].filter((top) => isAtOrBelow(path, top)).sort((a, b) => b.length - a.length);
+    }
+    const tops = [path];
+    for (let top = path; top !== "/"; tops.push(top)) top = parentOf(top);
+    return tops;
   }
 
   listWatches(): WatchLists {
@@ -196,6 +207,10 @@ export class WatchRegistry {
 
 export function addWatchMode(recursive: boolean): AddWatchMode {
   return recursive ? AddWatchMode.PERSISTENT_RECURSIVE : AddWatchMode.PERSISTENT;
+}
+
+function isAtOrBelow(path: string, top: string): boolean {
+  return (top === "/" || path.length === top.length || path[top.length] === "/") && path.startsWith(top);
 }
 
 function runIn(context: CallerContext | undefined, work: () => void): void {

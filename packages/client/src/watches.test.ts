@@ -125,6 +125,23 @@ for (const [event, expected] of watchesByEvent) {
   });
 }
 
+for (const otherCount of [0, 50]) {
+  test(`an event reaches the recursive watches above it, deepest first, beside ${otherCount} others`, async () => {
+    const { zk, server, run } = await startHarness();
+    const delivered: string[] = [];
+    const others = Array.from({ length: otherCount }, (_, index) => `/other-${index}`);
+    const tops = ["/a", "/a/b", "/", "/a/bc/d", "/a/bc/d/e", "/b", "/a/bc", ...others];
+    const watchesSet = Promise.all(
+      tops.map((top) => zk.addWatch(top, { recursive: true, listener: () => delivered.push(top) })),
+    );
+    await run(1);
+    await watchesSet;
+    server.last.notify(NodeCreated, "/a/bc/d");
+    await run(1);
+    assert.deepEqual(delivered, ["/a/bc/d", "/a/bc", "/a", "/"]);
+  });
+}
+
 test("all watches are restored on the next connection with the last seen zxid", async () => {
   const { zk, server, run } = await startHarness();
   server.zxid = 41;
