@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { Duplex } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { TLSSocket } from "node:tls";
+import { TLSSocket } from "node:tls";
 import { type Connection, InputQueue, silentLogger, VirtualClock } from "@vivarium/core/runtime";
 import { createTempDirectory, FakeConnection, slowSteps } from "@vivarium/test-support";
 import { openHandshakes } from "./open-handshakes.ts";
@@ -16,6 +16,7 @@ import { clientSettings, configOf, SecurePort, type Settings } from "./testing/s
 import { HANDSHAKE_RECORD } from "./tls-records.ts";
 import { LARGE_HANDSHAKE_BYTES, MAX_HANDSHAKE_BYTES, TlsTransport } from "./tls-transport.ts";
 
+const ALERT_RECORD = 0x15;
 const DATA_RECORD = 0x17;
 const noop = (): void => {};
 
@@ -86,6 +87,37 @@ test("no record reaches OpenSSL while the TLS socket shuts its stream down", asy
   await once(secured, "finish");
   await clocks.records.run(0);
   assert.equal(seen.bytes, 45);
+});
+
+for (const count of [1, 2]) {
+  test(`an invalid record after ${count} empty writes gets an alert`, async () => {
+    const { clocks, socket, transport } = openTransport();
+    const sentTypes: (number | undefined)[] = [];
+    socket.write = (chunk: Uint8Array) => sentTypes.push(chunk[0]) > 0;
+    const secured = new TLSSocket(transport, { isServer: true }).on("error", noop);
+    transport.onSecure(secured);
+    await nextTurn();
+    secured.cork();
+    for (let written = 0; written < count; written++) secured.write("");
+    secured.uncork();
+    socket.push(record(DATA_RECORD, 32));
+    await clocks.records.run(0);
+    assert.deepEqual(sentTypes, [ALERT_RECORD]);
+  });
+}
+
+test("the copy of large output is freed only after it has been sent", () => {
+  const { socket, transport } = openTransport();
+  let onSent = noop;
+  socket.write = (_chunk, callback) => {
+    onSent = callback as unknown as () => void;
+    return true;
+  };
+  const chunk = Buffer.alloc(16 << 10);
+  transport.write(chunk, noop);
+  assert.equal(chunk.length, 16 << 10);
+  onSent();
+  assert.equal(chunk.length, 0);
 });
 
 async function openPort(t: TestContext, settings: Settings = {}): Promise<SecurePort> {

@@ -96,6 +96,7 @@ export class TlsTransport extends Duplex implements InputReader {
     this.#secured = secured;
     const wake = () => this.#input.wake();
     secured.on("resume", wake).on("finish", wake);
+    skipEmptyWrites(secured);
   }
 
   get queue(): InputQueue {
@@ -228,4 +229,17 @@ export class TlsTransport extends Duplex implements InputReader {
     this.#options.socket.destroy();
     callback(error);
   }
+}
+
+/**
+ * Node.js passes an empty write on without noting that it is in flight, and fails an assertion if input makes OpenSSL
+ * write an alert meanwhile. An HTTP response can end with such a write.
+ */
+function skipEmptyWrites(secured: Socket): void {
+  const write = secured._write.bind(secured);
+  const writev = secured._writev?.bind(secured);
+  secured._write = (chunk, encoding, callback) => (chunk.length === 0 ? callback() : write(chunk, encoding, callback));
+  if (writev === undefined) return;
+  secured._writev = (chunks, callback) =>
+    chunks.every(({ chunk }) => chunk.length === 0) ? callback() : writev(chunks, callback);
 }
