@@ -51,6 +51,8 @@ export const dataShape = {
   base64: z.base64().optional().describe("The data in Base64, if it is not valid UTF-8."),
 };
 
+export const NodeResponse = z.object({ path: z.string(), stat: StatSchema, ...dataShape });
+
 /** Encodes data for JSON. Null data has neither field. */
 export function dataJson(data: Buffer | null): { text?: string; base64?: string } {
   if (data === null) return {};

@@ -12,7 +12,7 @@ import type { Feeds } from "./events/feeds.ts";
 import type { GatewaySession, GatewaySessions } from "./gateway-sessions.ts";
 import type { Caller } from "./http/callers.ts";
 import type { HttpExchange } from "./http/http-exchange.ts";
-import type { Reply } from "./reply.ts";
+import type { JsonOf, Reply } from "./reply.ts";
 import type { Servers } from "./servers.ts";
 import type { SignIns } from "./sign-ins.ts";
 import type { WalkLimiter } from "./walk-limiter.ts";
@@ -76,6 +76,11 @@ export interface ResponseDoc {
   readonly contentType?: string;
 }
 
+type ResponseDocs = Readonly<Record<number, ResponseDoc>>;
+
+/** The JSON that a route may send: that of its response schemas, or any if it declares only other content types. */
+type DeclaredJson<Doc> = Doc extends { readonly schema: infer Schema extends z.ZodType } ? JsonOf<Schema> : object;
+
 interface RouteDescription {
   readonly method: Method;
   readonly address: string;
@@ -87,15 +92,21 @@ interface RouteDescription {
   /** The request headers that the route uses. */
   readonly headers?: Readonly<Record<string, HeaderDoc>>;
   /** Successful responses by status. Errors have the same format everywhere and are not listed. */
-  readonly responses: Readonly<Record<number, ResponseDoc>>;
+  readonly responses: ResponseDocs;
 }
 
-export interface Route<Query extends z.ZodType = z.ZodType, Body extends z.ZodType = z.ZodType>
-  extends RouteDescription {
+export interface Route<
+  Query extends z.ZodType = z.ZodType,
+  Body extends z.ZodType = z.ZodType,
+  Responses extends ResponseDocs = ResponseDocs,
+> extends RouteDescription {
+  readonly responses: Responses;
   readonly query?: Query;
   /** The schema of a JSON body, or "bytes" for a raw body. */
   readonly body?: Body | "bytes";
-  run(context: RouteContext<z.output<Query>, z.output<Body>>): Promise<Reply>;
+  run(
+    context: RouteContext<z.output<Query>, z.output<Body>>,
+  ): Promise<Reply<NoInfer<DeclaredJson<Responses[keyof Responses]>>>>;
 }
 
 /** A route with its type parameters erased. The router validates each request against the route's schemas. */
@@ -107,10 +118,12 @@ export type AnyRoute = RouteDescription & {
 
 const NoQuery = z.strictObject({});
 
-/** Declares a route with a JSON body or no body. */
-export function route<Query extends z.ZodType = typeof NoQuery, Body extends z.ZodType = z.ZodUndefined>(
-  definition: Route<Query, Body> & { readonly body?: Body },
-): AnyRoute {
+/** Declares a route with a JSON body or no body. The compiler checks the JSON of its replies against `responses`. */
+export function route<
+  Query extends z.ZodType = typeof NoQuery,
+  Body extends z.ZodType = z.ZodUndefined,
+  Responses extends ResponseDocs = ResponseDocs,
+>(definition: Route<Query, Body, Responses> & { readonly body?: Body }): AnyRoute {
   return { query: NoQuery, ...definition } as unknown as AnyRoute;
 }
 

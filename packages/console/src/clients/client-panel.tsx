@@ -1,3 +1,4 @@
+import type { Responses } from "@vivarium/gateway/responses";
 import { X } from "lucide-preact";
 import { Dialog, openDialog } from "../components/dialog.tsx";
 import { formatCount } from "../components/format.ts";
@@ -8,22 +9,15 @@ import { request } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { linkToNode } from "../router.ts";
 
-interface Details {
-  readonly address: string | null;
-  readonly timeoutMs: number | null;
-  /** Null if unknown, as is `watches`. */
-  readonly ephemerals: readonly string[] | null;
-  readonly watches: readonly string[] | null;
-  readonly problems: readonly string[];
-}
-
 const POLL_INTERVAL_MS = 3000;
 const sessionUrl = (session: string): string => `/v1/ensemble/clients/${session}`;
 
 /** Shows the ephemeral nodes and watches of one session, with a button to close the session. */
 export function ClientPanel({ session, onClose }: { readonly session: string; readonly onClose: () => void }) {
   const { value, problem, isLoading } = usePolled(session, POLL_INTERVAL_MS, async (signal) => {
-    return (await (await request("GET", sessionUrl(session), { signal })).json()) as Details;
+    return (await (
+      await request("GET", sessionUrl(session), { signal })
+    ).json()) as Responses["ensemble/clients/{session}"];
   });
   return (
     <section class="panel" aria-label="Session">

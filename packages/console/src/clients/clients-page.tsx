@@ -1,34 +1,13 @@
+import type { Responses } from "@vivarium/gateway/responses";
 import { useState } from "preact/hooks";
 import { formatCount, formatDateTime, formatRelativeTime } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
-import { request } from "../gateway/request.ts";
+import { getJson } from "../gateway/nodes.ts";
 import { currentRoute } from "../router.ts";
 import { ClientPanel } from "./client-panel.tsx";
 
-export interface Client {
-  readonly session: string;
-  /**
-   * The address of the server that the client is connected to. This and the other connection fields are null while the
-   * session is disconnected.
-   */
-  readonly server: string | null;
-  readonly address: string | null;
-  readonly timeoutMs: number | null;
-  readonly connectedAtMs: number | null;
-  readonly received: number | null;
-  readonly avgLatencyMs: number | null;
-  readonly maxLatencyMs: number | null;
-  /** Null if unknown. */
-  readonly ephemerals: number | null;
-}
-
-interface ClientsResponse {
-  /** Null if no server reported its sessions. */
-  readonly total: number | null;
-  readonly clients: readonly Client[];
-  readonly problems: readonly string[];
-}
+type Client = Responses["ensemble/clients"]["clients"][number];
 
 const POLL_INTERVAL_MS = 3000;
 
@@ -36,10 +15,9 @@ const POLL_INTERVAL_MS = 3000;
 export function ClientsPage() {
   const [search, setSearch] = useState("");
   const [selectedSession, setSelectedSession] = useState(currentRoute.value.session);
-  const { value, problem, isLoading } = usePolled(search, POLL_INTERVAL_MS, async (signal) => {
-    const response = await request("GET", "/v1/ensemble/clients", { query: { search }, signal });
-    return (await response.json()) as ClientsResponse;
-  });
+  const { value, problem, isLoading } = usePolled(search, POLL_INTERVAL_MS, (signal) =>
+    getJson("ensemble/clients", { query: { search }, signal }),
+  );
   const problems = problem === undefined ? (value?.problems ?? []) : [problem];
   const total = problem === undefined ? value?.total : null;
   return (

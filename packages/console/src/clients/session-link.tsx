@@ -1,7 +1,7 @@
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useRef } from "preact/hooks";
 import { usePolled } from "../components/use-polled.ts";
-import { request } from "../gateway/request.ts";
+import { getJson } from "../gateway/nodes.ts";
 import { linkToSession } from "../router.ts";
 
 /** How soon a new session is looked up. */
@@ -34,8 +34,7 @@ export function WithAddresses({
     const missing = latest.current.filter((session) => !cache.asked.has(session));
     if (missing.length === 0) return cache.addresses;
     for (const session of missing) cache.asked.add(session);
-    const response = await request("GET", "/v1/ensemble/addresses", { query: { sessions: missing.join() }, signal });
-    const { addresses } = (await response.json()) as { addresses: Record<string, string> };
+    const { addresses } = await getJson("ensemble/addresses", { query: { sessions: missing.join() }, signal });
     cache.addresses = { ...cache.addresses, ...addresses };
     return cache.addresses;
   });

@@ -1,7 +1,6 @@
-interface Member {
-  readonly id: number | null;
-  readonly state: string;
-}
+import type { Responses } from "@vivarium/gateway/responses";
+
+type Member = Pick<Responses["ensemble"]["servers"][number], "id" | "state">;
 
 /**
  * Describes the membership and state changes between two polls. Returns nothing if a server ID is unknown, as it is

@@ -1,8 +1,9 @@
+import type { Responses } from "@vivarium/gateway/responses";
 import { openDialog } from "../components/dialog.tsx";
 import { formatCount, formatDateTime, formatRelativeTime, formatSize, formatTime } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
-import { request } from "../gateway/request.ts";
+import { getJson } from "../gateway/nodes.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { changesBetween } from "./changes.ts";
 import { History, type Measure, type MetricsSample } from "./history.ts";
@@ -10,25 +11,7 @@ import { JoinDialog, LeaveDialog, TransferLeadershipDialog } from "./member-dial
 import { MetricsTable } from "./metrics-table.tsx";
 import { Plot } from "./plot.tsx";
 
-interface Server {
-  readonly id: number | null;
-  readonly role: string | null;
-  readonly state: string;
-  readonly isServing: boolean;
-  readonly client: string | null;
-  readonly zxid: number | null;
-  readonly epoch: number | null;
-  readonly lag: number | null;
-  readonly responseTimeMs: number | null;
-  readonly lastContactMs: number | null;
-  readonly problem: string | null;
-}
-
-interface View {
-  readonly version: number | null;
-  readonly servers: readonly Server[];
-  readonly problems: readonly string[];
-}
+type Server = Responses["ensemble"]["servers"][number];
 
 const POLL_INTERVAL_MS = 2000;
 /** The metric samples of the last ten minutes. They are kept at module level so that they survive switching views. */
@@ -36,7 +19,7 @@ const history = new History(300);
 const MAX_CHANGES = 10;
 const membershipLog = { servers: [] as readonly Server[], changes: [] as readonly { atMs: number; text: string }[] };
 
-function recordChanges({ servers }: View): void {
+function recordChanges({ servers }: Responses["ensemble"]): void {
   const newChanges = changesBetween(membershipLog.servers, servers).map((text) => ({ atMs: Date.now(), text }));
   membershipLog.changes = [...newChanges, ...membershipLog.changes].slice(0, MAX_CHANGES);
   if (servers.every(({ id }) => id !== null)) membershipLog.servers = servers;
@@ -61,13 +44,12 @@ const plots: readonly { title: string; measure: Measure; text: (value: number) =
  */
 export function EnsemblePage() {
   const view = usePolled("ensemble", POLL_INTERVAL_MS, async (signal) => {
-    const now = (await (await request("GET", "/v1/ensemble", { signal })).json()) as View;
+    const now = await getJson("ensemble", { signal });
     recordChanges(now);
     return now;
   });
   const metrics = usePolled("metrics", POLL_INTERVAL_MS, async (signal) => {
-    const sample = (await (await request("GET", "/v1/ensemble/metrics", { signal })).json()) as MetricsSample &
-      Pick<View, "problems">;
+    const sample = await getJson("ensemble/metrics", { signal });
     history.add(sample);
     return sample;
   });

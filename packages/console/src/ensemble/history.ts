@@ -1,14 +1,7 @@
-/** The `mntr` metrics of all servers at one point in time. */
+import type { Responses } from "@vivarium/gateway/responses";
 
-export interface MetricsSample {
-  /** Unix time in milliseconds. */
-  readonly timestampMs: number;
-  readonly servers: readonly {
-    readonly client: string | null;
-    readonly id: number | null;
-    readonly metrics: Readonly<Record<string, number | string>>;
-  }[];
-}
+/** The `mntr` metrics of all servers at one point in time. */
+export type MetricsSample = Omit<Responses["ensemble/metrics"], "problems">;
 
 /** How a chart series is derived from a metric. */
 export type Measure =

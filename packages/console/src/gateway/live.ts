@@ -1,11 +1,5 @@
+import type { NodeEvent } from "@vivarium/gateway/responses";
 import { FeedStatus, readEventStream } from "./event-stream.ts";
-import type { Stat } from "./nodes.ts";
-
-export interface NodeEvent {
-  readonly type: "ready" | "created" | "dataChanged" | "childrenChanged" | "deleted" | "gap";
-  readonly path: string;
-  readonly stat?: Stat;
-}
 
 export interface LiveOptions {
   /** Returns the zxid at which the console last read a znode, or undefined if it has not read it yet. */

@@ -1,23 +1,11 @@
 /** Typed wrappers for the gateway's znode, children, ACL and multi endpoints. */
-import { pathProblem } from "@vivarium/core/protocol";
-import { toBase64 } from "@vivarium/tree-sync";
-import { hasErrorCode, request } from "./request.ts";
 
-export interface Stat {
-  readonly czxid: number;
-  readonly mzxid: number;
-  /** Unix time in milliseconds. */
-  readonly ctime: number;
-  readonly mtime: number;
-  readonly version: number;
-  readonly cversion: number;
-  readonly aversion: number;
-  /** The owning session, or "0x0" if the znode is not ephemeral. */
-  readonly ephemeralOwner: string;
-  readonly dataLength: number;
-  readonly numChildren: number;
-  readonly pzxid: number;
-}
+import { pathProblem } from "@vivarium/core/protocol";
+import type { Responses, Stat } from "@vivarium/gateway/responses";
+import { toBase64 } from "@vivarium/tree-sync";
+import { hasErrorCode, type RequestOptions, request } from "./request.ts";
+
+export type { Stat };
 
 export interface Node {
   readonly path: string;
@@ -28,18 +16,12 @@ export interface Node {
   readonly data: Uint8Array | null;
 }
 
-export interface Child {
-  /** The path relative to the listed znode. */
-  readonly name: string;
-  readonly stat?: Stat;
-  readonly text?: string;
-  readonly base64?: string;
-  readonly acl?: readonly AclEntry[];
+export type Child = Responses["children"]["children"][number] & {
   /** True in a recursive listing if the user may not list this znode, so its descendants are missing. */
   readonly isUnreadable?: boolean;
-}
+};
 
-export type AclEntry = { readonly scheme: string; readonly id: string; readonly perms: string };
+export type AclEntry = Responses["acl"]["acl"][number];
 
 /** Parses an ACL entry of a history response, for example "digest:anna:HASH:rw". */
 export function aclEntryOf(text: string): AclEntry {
@@ -58,7 +40,7 @@ export type Operation =
     } & EncodedData)
   | ({ op: "set"; path: string; version?: number } & EncodedData)
   | { op: "delete"; path: string; version?: number };
-export type EncodedData = { text?: string; base64?: string };
+export type EncodedData = Pick<Responses["nodes"], "text" | "base64">;
 
 /** A page of this many names does not hold up a server that runs the gateway in its own process. */
 const PAGE_NAMES = 10_000;
@@ -77,6 +59,18 @@ export function endpointUrl(kind: string, path: string): string {
   return `/v1/${kind}${path.split("/").map(encodeURIComponent).join("/")}`;
 }
 
+/**
+ * Reads the JSON of an endpoint.
+ * @param options `path` is the znode, for an endpoint that takes one
+ */
+export async function getJson<Endpoint extends keyof Responses>(
+  endpoint: Endpoint,
+  { path, ...options }: Pick<RequestOptions, "query" | "signal"> & { readonly path?: string } = {},
+): Promise<Responses[Endpoint]> {
+  const address = path === undefined ? `/v1/${endpoint}` : endpointUrl(endpoint, path);
+  return (await request("GET", address, options)).json();
+}
+
 export const childOf = (parent: string, name: string): string => `${parent === "/" ? "" : parent}/${name}`;
 export const nameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
@@ -85,7 +79,7 @@ export async function readNode(path: string, signal?: AbortSignal): Promise<Node
     headers: { accept: "application/json" },
     signal,
   });
-  const { stat, ...encoded } = (await response.json()) as { stat: Stat } & EncodedData;
+  const { stat, ...encoded } = (await response.json()) as Responses["nodes"];
   return { path, stat, etag: response.headers.get("etag") ?? "", data: bytesOf(encoded) };
 }
 
@@ -124,7 +118,7 @@ export async function createNode(path: string, node: NewNode): Promise<string> {
     },
   ];
   const response = await request("POST", "/v1/multi", { json: { operations } });
-  const { results } = (await response.json()) as { results: { path: string }[] };
+  const { results } = (await response.json()) as Responses["multi"];
   return results.at(-1)?.path ?? path;
 }
 
@@ -135,7 +129,7 @@ export async function deleteNode(path: string, recursive: boolean): Promise<void
 /** Lists all children of a znode, in any order. The list reflects all transactions up to the returned `zxid`. */
 export async function listNames(path: string): Promise<{ names: string[]; zxid: number }> {
   const response = await request("GET", endpointUrl("children", path), { query: { limit: PAGE_NAMES } });
-  const { children, next } = (await response.json()) as { children: Child[]; next?: string };
+  const { children, next } = (await response.json()) as Responses["children"];
   const zxid = Number(response.headers.get("zookeeper-zxid"));
   if (next === undefined) return { names: children.map(({ name }) => name), zxid };
   // In order of name, the gateway may have to read the whole list again for each page.
@@ -165,11 +159,7 @@ export interface ListOptions {
 /** Yields the children or descendants of a znode page by page, parents first. */
 export async function* listPages(path: string, { signal, ...query }: ListOptions): AsyncGenerator<Child[], void, void> {
   for (let after = ""; ; ) {
-    const response = await request("GET", endpointUrl("children", path), {
-      query: { limit: 1000, ...query, after },
-      signal,
-    });
-    const page = (await response.json()) as { children: Child[]; unreadable?: string[]; next?: string };
+    const page = await getJson("children", { path, query: { limit: 1000, ...query, after }, signal });
     const unreadable = new Set(page.unreadable);
     yield page.children.map((child) => (unreadable.has(child.name) ? { ...child, isUnreadable: true } : child));
     if (page.next === undefined) return;
@@ -182,9 +172,9 @@ export async function multi(operations: readonly Operation[]): Promise<void> {
   await request("POST", "/v1/multi", { json: { operations } });
 }
 
-export async function readAcl(path: string, signal?: AbortSignal): Promise<{ acl: AclEntry[]; etag: string }> {
+export async function readAcl(path: string, signal?: AbortSignal): Promise<{ acl: readonly AclEntry[]; etag: string }> {
   const response = await request("GET", endpointUrl("acl", path), { signal });
-  const { acl } = (await response.json()) as { acl: AclEntry[] };
+  const { acl } = (await response.json()) as Responses["acl"];
   return { acl, etag: response.headers.get("etag") ?? "*" };
 }
 

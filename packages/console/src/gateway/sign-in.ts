@@ -1,20 +1,10 @@
 import { computed, effect, signal } from "@preact/signals";
+import type { Responses } from "@vivarium/gateway/responses";
 import { gatewayUrl, isReachable, request } from "./request.ts";
 
-/** The current user and the gateway's status, from `GET /v1/sign-in`. */
-export interface SignInStatus {
-  /** Null if no user is signed in. */
-  readonly user: string | null;
-  /** The subject of the browser's client certificate, if any. */
-  readonly certificate: string | null;
-  /** Whether the gateway is connected to a server. */
-  readonly isConnected: boolean;
-  /** False if the console is read-only. */
-  readonly isWritable: boolean;
-  /** The configured ensembles. `url` is null for the current one. */
-  readonly ensembles: readonly { readonly name: string; readonly url: string | null }[];
-}
+type SignInStatus = Responses["sign-in"];
 
+/** The current user and the gateway's status. */
 export const signInStatus = signal<SignInStatus>({
   user: null,
   certificate: null,

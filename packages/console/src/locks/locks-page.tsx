@@ -1,29 +1,13 @@
+import type { Responses } from "@vivarium/gateway/responses";
 import { useState } from "preact/hooks";
 import { SessionLink, WithAddresses } from "../clients/session-link.tsx";
 import { formatRelativeTime } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
-import { endpointUrl } from "../gateway/nodes.ts";
-import { request } from "../gateway/request.ts";
+import { getJson } from "../gateway/nodes.ts";
 import { currentRoute, linkToNode } from "../router.ts";
 
-interface Contender {
-  readonly path: string;
-  readonly kind: string;
-  readonly holder: string;
-  readonly session: string;
-  readonly since: number;
-}
-
-interface Report {
-  readonly isComplete: boolean;
-  readonly locks: readonly {
-    readonly path: string;
-    readonly holders: readonly Contender[];
-    readonly waiting: readonly Contender[];
-  }[];
-  readonly deadlocks: readonly (readonly { readonly holder: string; readonly waitsFor: string }[])[];
-}
+type Contender = Responses["locks"]["locks"][number]["holders"][number];
 
 const POLL_INTERVAL_MS = 2000;
 /** The number of holders or waiters shown before the list is expanded. */
@@ -45,10 +29,7 @@ export function LocksPage() {
     value: latest,
     problem,
     isLoading,
-  } = usePolled(path, POLL_INTERVAL_MS, async (signal) => {
-    const address = endpointUrl("locks", path);
-    return (await (await request("GET", address, { query: { recursive: true }, signal })).json()) as Report;
-  });
+  } = usePolled(path, POLL_INTERVAL_MS, (signal) => getJson("locks", { path, query: { recursive: true }, signal }));
   const value = isLoading ? undefined : latest;
   const locks = value?.locks ?? [];
   const shown = [...locks.flatMap(({ holders }) => holders), ...locks.flatMap(({ waiting }) => waiting)];
@@ -105,7 +86,7 @@ export function LocksPage() {
   );
 }
 
-function LockCard({ path, holders, waiting }: Report["locks"][number]) {
+function LockCard({ path, holders, waiting }: Responses["locks"]["locks"][number]) {
   const [holdersTitle, waitingTitle] = TITLES[holders[0]?.kind ?? ""] ?? ["Held by", "Waiting"];
   return (
     <section class="panel" aria-label={path}>

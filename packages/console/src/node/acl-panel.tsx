@@ -16,7 +16,7 @@ const SCHEMES = ["world", "digest", "auth", "sasl", "x509", "token", "ip"];
 
 /** Shows and edits the ACL of a znode. */
 export function AclPanel({ path, stat }: { readonly path: string; readonly stat: Stat }) {
-  const [saved, setSaved] = useState<{ acl: AclEntry[]; etag: string } | Error>();
+  const [saved, setSaved] = useState<{ acl: readonly AclEntry[]; etag: string } | Error>();
   const [draft, setDraft] = useState<AclEntry[]>();
   const [isRecursive, setRecursive] = useState(false);
   const [isSaving, setSaving] = useState(false);

@@ -1,8 +1,9 @@
+import type { Responses } from "@vivarium/gateway/responses";
 import { useEffect, useState } from "preact/hooks";
 import { formatDateTime, formatRelativeTime, formatSize } from "../components/format.ts";
 import { attempt, notify } from "../components/notices.tsx";
-import { aclEntryOf, encodeData, endpointUrl, multi, nameOf, writeNode } from "../gateway/nodes.ts";
-import { hasErrorCode, request } from "../gateway/request.ts";
+import { aclEntryOf, encodeData, getJson, multi, nameOf, writeNode } from "../gateway/nodes.ts";
+import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { detectFormat, toText } from "./data-formats.ts";
 import { type Payload, unwrapPayload } from "./payload.ts";
@@ -10,30 +11,12 @@ import { TextArea } from "./text-area.tsx";
 import type { ShownNode } from "./use-node.ts";
 import { useRetry } from "./use-retry.ts";
 
-interface Value {
-  readonly data: string | null;
-  readonly encoding?: "base64";
-}
-
-interface Change {
-  readonly time: string;
-  readonly zxid: string;
-  readonly what: "created" | "changed" | "acl" | "deleted";
-  readonly session: string;
-  readonly before?: Value;
-  readonly after: Value;
-  readonly acl?: readonly string[];
-  readonly bySessionClose: boolean;
-}
-
-interface History {
-  readonly changes: readonly Change[];
-  readonly problems: readonly string[];
-}
+type History = Responses["history"];
+type Change = History["changes"][number];
 
 const verbs = { created: "Created", changed: "Changed", acl: "Permissions changed", deleted: "Deleted" } as const;
 
-function bytesOf({ data, encoding }: Value): Uint8Array {
+function bytesOf({ data, encoding }: Change["after"]): Uint8Array {
   if (data === null) return new Uint8Array();
   return encoding === undefined
     ? new TextEncoder().encode(data)
@@ -53,7 +36,7 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
   const [selectedChange, setSelectedChange] = useState<Change>();
   const load = async () => {
     try {
-      setHistory((await (await request("GET", endpointUrl("history", path))).json()) as History);
+      setHistory(await getJson("history", { path }));
     } catch (error) {
       setHistory(error as Error);
     }

@@ -1,10 +1,8 @@
 import { useState } from "preact/hooks";
 import { usePolled } from "../components/use-polled.ts";
-import { endpointUrl } from "../gateway/nodes.ts";
-import { request } from "../gateway/request.ts";
+import { getJson } from "../gateway/nodes.ts";
 import { ContendersPanel, GroupPanel, ServicePanel } from "./member-views.tsx";
 import { QueuePanel } from "./queue-panel.tsx";
-import type { RecipeView } from "./views.ts";
 
 const POLL_INTERVAL_MS = 2000;
 /** The number of rows at first, and after each "Show more". */
@@ -15,11 +13,7 @@ export function RecipePanel({ path }: { readonly path: string }) {
   const [step, setStep] = useState(0);
   const [changeCount, setChangeCount] = useState(0);
   const { value: view, problem } = usePolled(`${step} ${changeCount}`, POLL_INTERVAL_MS, async (signal) => {
-    const response = await request("GET", endpointUrl("recipes", path), {
-      query: { limit: LIMITS[step] ?? 1 },
-      signal,
-    });
-    return ((await response.json()) as { recipe: RecipeView | null }).recipe;
+    return (await getJson("recipes", { path, query: { limit: LIMITS[step] ?? 1 }, signal })).recipe;
   });
   if (view === undefined && problem !== undefined)
     return <p class="hint">Whether this is a service, an election or a queue is unknown. {problem}</p>;

@@ -2,22 +2,16 @@ import { parentOf } from "@vivarium/core/protocol";
 import { formatCount } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
-import { endpointUrl, nameOf } from "../gateway/nodes.ts";
-import { request } from "../gateway/request.ts";
+import { getJson, nameOf } from "../gateway/nodes.ts";
 import { linkTo, linkToNode } from "../router.ts";
-
-interface Found {
-  readonly services: readonly { readonly path: string; readonly instances: number }[];
-  readonly isComplete: boolean;
-}
 
 const POLL_INTERVAL_MS = 3000;
 
 /** Lists the services that are registered below a base path. */
 export function ServicesPage({ base }: { readonly base: string }) {
-  const { value, problem, isLoading } = usePolled(base, POLL_INTERVAL_MS, async (signal) => {
-    return (await (await request("GET", endpointUrl("services", base), { signal })).json()) as Found;
-  });
+  const { value, problem, isLoading } = usePolled(base, POLL_INTERVAL_MS, (signal) =>
+    getJson("services", { path: base, signal }),
+  );
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
     const path = String(new FormData(event.currentTarget as HTMLFormElement).get("base"));

@@ -1,61 +1,19 @@
-/** The responses of `GET /v1/recipes`. The gateway recognizes the layouts. */
+/** Names for the parts of the response to `GET /v1/recipes`. The gateway recognizes the layouts. */
+import type { Responses } from "@vivarium/gateway/responses";
 
-export interface NodeSummary {
-  readonly path: string;
-  /** The owner of an ephemeral node. */
-  readonly session: string | null;
-  /** Null, like `data`, if the user may not read the node. */
-  readonly createdMs: number | null;
-  /** The start of the data. `text` is null if it is binary, or is omitted because of its size. */
-  readonly data: {
-    readonly text: string | null;
-    readonly isTruncated: boolean;
-    readonly isOmitted: boolean;
-    readonly sizeBytes: number;
-  } | null;
-}
+type RecipeView = NonNullable<Responses["recipes"]["recipe"]>;
 
-export interface Instance {
-  readonly address: string | null;
-  readonly port: number | null;
-  readonly sslPort: number | null;
-  readonly enabled: boolean;
-  readonly serviceType: string;
-}
+export type ServiceView = Extract<RecipeView, { type: "service" }>;
+export type ContendersView = Extract<RecipeView, { contenders: unknown }>;
+export type GroupView = Extract<RecipeView, { type: "group" }>;
+export type QueueView = Extract<RecipeView, { type: "queue" }>;
 
-export interface ServiceView {
-  readonly type: "service";
-  readonly total: number;
-  readonly instances: readonly (NodeSummary & { readonly instance: Instance | null })[];
-}
-
-export interface ContendersView {
-  readonly type: "election" | "lock" | "semaphore";
-  readonly total: number;
-  readonly holders: number;
-  readonly contenders: readonly (NodeSummary & { readonly isHolder: boolean; readonly isShared: boolean })[];
-}
-
-export interface GroupView {
-  readonly type: "group";
-  readonly total: number;
-  readonly members: readonly NodeSummary[];
-}
-
-export interface Item extends NodeSummary {
-  readonly id: string | null;
-  readonly failures: number;
-  /** Only delayed items have this field. Likewise, only running items have a consumer, and only dead ones an error. */
-  readonly dueMs?: number;
-  readonly consumer?: NodeSummary | null;
-  readonly error?: string | null;
-}
+export type NodeSummary = GroupView["members"][number];
+export type Instance = NonNullable<ServiceView["instances"][number]["instance"]>;
 
 export const ITEM_STATES = ["waiting", "delayed", "running", "dead"] as const;
 export type ItemState = (typeof ITEM_STATES)[number];
 
-export type QueueView = { readonly type: "queue"; readonly path: string; readonly oldestMs: number | null } & Readonly<
-  Record<ItemState, { readonly total: number | null; readonly items: readonly Item[] }>
->;
-
-export type RecipeView = ServiceView | ContendersView | GroupView | QueueView;
+type ItemIn<State extends ItemState> = QueueView[State]["items"][number];
+/** An item in any state. Only delayed items have a due time, only running ones a consumer, and only dead ones an error. */
+export type Item = ItemIn<"waiting"> & Partial<ItemIn<"delayed"> & ItemIn<"running"> & ItemIn<"dead">>;

@@ -1,6 +1,7 @@
 import { signal } from "@preact/signals";
 import { parentOf } from "@vivarium/core/protocol";
-import { LiveNodes, type NodeEvent } from "../gateway/live.ts";
+import type { NodeEvent } from "@vivarium/gateway/responses";
+import { LiveNodes } from "../gateway/live.ts";
 import { childOf, listNames, listPages, type Stat } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { Outline } from "./outline.ts";

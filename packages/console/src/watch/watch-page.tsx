@@ -1,7 +1,7 @@
+import type { NodeEvent } from "@vivarium/gateway/responses";
 import { useEffect, useState } from "preact/hooks";
 import { formatTime } from "../components/format.ts";
 import { FeedStatus, readEventStream } from "../gateway/event-stream.ts";
-import type { NodeEvent } from "../gateway/live.ts";
 import { endpointUrl } from "../gateway/nodes.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { isSecret } from "../node/data-formats.ts";
@@ -39,7 +39,7 @@ function useEvents(path: string): readonly ReceivedEvent[] {
         signal: stop.signal,
         onSilence: () => status.reportDown(),
         onEvent(id, json) {
-          const event = JSON.parse(json);
+          const event = JSON.parse(json) as NodeEvent;
           lastId = id;
           if (event.type === "ready") status.clear();
           receivedEvents = [

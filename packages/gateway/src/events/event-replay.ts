@@ -3,6 +3,7 @@ import { Fifo } from "@vivarium/core/base";
 import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
 import { type Entry, type EventId, endOfTransaction, eventBytes, isAfter, lastCompleteZxid } from "./event-buffer.ts";
 import { bytesOfPending, MAX_PENDING, nodeStateOf, type Pending } from "./feed.ts";
+import type { NodeEvent } from "./node-event.ts";
 
 /** The limits on encoded events that wait for the reader. They are also the size of one long-polling response. */
 const BATCH = { entries: 1000, bytes: 1 << 20 };
@@ -123,7 +124,10 @@ export class EventReplay {
         if (this.hasFailed) return;
         const entry = {
           id,
-          bytes: eventBytes(id, JSON.stringify({ type, path, ...(type !== "deleted" && states.get(path)) })),
+          bytes: eventBytes(
+            id,
+            JSON.stringify({ type, path, ...(type !== "deleted" && states.get(path)) } satisfies NodeEvent),
+          ),
         };
         this.#account.release(bytesOfPending(event));
         if (!this.#account.charge(entry.bytes.length)) return this.close();

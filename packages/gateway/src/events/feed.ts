@@ -3,6 +3,7 @@ import { type MemoryAccount, type MemoryBudget, type Timer, yieldToEventLoop } f
 import { dataJson, statJson } from "../node-json.ts";
 import { EventBuffer } from "./event-buffer.ts";
 import type { EventBufferPool } from "./event-buffer-pool.ts";
+import type { NodeEvent } from "./node-event.ts";
 
 /** The size limits of a feed's {@link EventBuffer}, which keeps recent events for slow or reconnecting readers. */
 const LIMITS = { entries: 1000, characters: 2 << 20 };
@@ -160,7 +161,7 @@ export class Feed {
     }
   }
 
-  async #withNodeState(event: Pending) {
+  async #withNodeState(event: Pending): Promise<NodeEvent> {
     const { type, path, zxid } = event;
     // An event without a zxid takes that of the next reply, which is not below its own.
     if (type === "deleted" && zxid === null) await nodeStateOf(this.#zk, path, this.#account);

@@ -17,7 +17,7 @@ export const Entry = z.strictObject({
     .describe("Any of r (read), w (write), c (create), d (delete) and a (admin)."),
 });
 export const Entries = stoppingEarly(z.array(Entry).min(1));
-const List = z.strictObject({ acl: Entries });
+export const AclList = z.strictObject({ acl: Entries });
 
 /**
  * Converts the entries of a request to an ACL.
@@ -47,7 +47,7 @@ const read = route({
   responses: {
     200: {
       doc: "The ACL. Without the admin permission, password hashes are masked as x and cannot be written back. Use its ETag for a conditional PUT.",
-      schema: List,
+      schema: AclList,
     },
   },
   async run({ zk, path, query }) {
@@ -61,7 +61,7 @@ const write = route({
   address,
   takesNodePath: true,
   summary: "Replace the ACL of a node",
-  body: List,
+  body: AclList,
   headers: {
     "If-Match": { doc: "The expected ETag of the ACL. A mismatch fails with 412.", pattern: '^("\\d+-\\d+"|\\*)$' },
   },

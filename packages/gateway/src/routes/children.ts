@@ -6,7 +6,7 @@ import { bytesOfNames } from "../name-window.ts";
 import { dataJson, dataShape, StatSchema, statJson } from "../node-json.ts";
 import { checkPath, childOf } from "../node-url.ts";
 import { Problem } from "../problem.ts";
-import { jsonReply, type Reply } from "../reply.ts";
+import { type JsonOf, jsonReply, type Reply } from "../reply.ts";
 import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
 import { namesBelow } from "../walk.ts";
 import { aclJson, Entry } from "./acls.ts";
@@ -29,6 +29,18 @@ const Child = z.object({
   stat: StatSchema.optional().describe("Omitted, like the data, if the caller may not read the node."),
   ...dataShape,
   acl: z.array(Entry).optional(),
+});
+
+export const ChildrenResponse = z.object({
+  path: z.string(),
+  children: z.array(Child),
+  unreadable: z
+    .array(z.string())
+    .optional()
+    .describe(
+      "In a recursive listing, the names on this page whose children the caller may not list. Omitted if there are none.",
+    ),
+  next: z.string().optional().describe("The cursor for the next page. Omitted on the last page."),
 });
 
 const list = route({
@@ -59,17 +71,7 @@ const list = route({
   responses: {
     200: {
       doc: "The page reflects all transactions up to the Zookeeper-Zxid header, which can be passed to /v1/events as `since`. With order=created, use the header of the first page.",
-      schema: z.object({
-        path: z.string(),
-        children: z.array(Child),
-        unreadable: z
-          .array(z.string())
-          .optional()
-          .describe(
-            "In a recursive listing, the names on this page whose children the caller may not list. Omitted if there are none.",
-          ),
-        next: z.string().optional().describe("The cursor for the next page. Omitted on the last page."),
-      }),
+      schema: ChildrenResponse,
     },
   },
   async run({ zk, path, query, walks, exchange }) {
@@ -158,7 +160,7 @@ async function pageByCreation(
 
 interface Page {
   /** Each child is an object, or a Buffer with its JSON. */
-  readonly children: readonly object[];
+  readonly children: readonly (JsonOf<typeof Child> | Buffer)[];
   readonly next: string | undefined;
   readonly unreadable?: readonly string[];
 }
@@ -173,10 +175,15 @@ interface CreationPage {
  * Builds the response for one page.
  * @param zxid the page reflects all transactions up to this one
  */
-function pageOf(path: string, zxid: number, { children, next, unreadable = [] }: Page): Reply {
+function pageOf(
+  path: string,
+  zxid: number,
+  { children, next, unreadable = [] }: Page,
+): Reply<JsonOf<typeof ChildrenResponse>> {
   const page = {
     path,
-    children,
+    // A Buffer is sent as the child that it encodes.
+    children: children as readonly JsonOf<typeof Child>[],
     ...(unreadable.length > 0 && { unreadable }),
     ...(next === undefined ? {} : { next }),
   };

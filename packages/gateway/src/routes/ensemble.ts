@@ -31,6 +31,14 @@ const Quorum = z.object({
   missing: z.int().describe("The smallest number of further voters with which those that answer are a quorum."),
 });
 
+export const EnsembleResponse = z.object({
+  version: number.describe("The config version. Null unless the membership is current."),
+  membership: z.enum(["current", "lastKnown", "unknown"]),
+  quorum: Quorum.nullable().describe("Null for a standalone server, and if the membership is unknown."),
+  servers: z.array(Server),
+  problems: Problems,
+});
+
 const view = route({
   method: "GET",
   address,
@@ -38,19 +46,25 @@ const view = route({
   responses: {
     200: {
       doc: "Without a quorum, the response covers the last known members, or else the servers in the gateway's connect string.",
-      schema: z.object({
-        version: number.describe("The config version. Null unless the membership is current."),
-        membership: z.enum(["current", "lastKnown", "unknown"]),
-        quorum: Quorum.nullable().describe("Null for a standalone server, and if the membership is unknown."),
-        servers: z.array(Server),
-        problems: Problems,
-      }),
+      schema: EnsembleResponse,
     },
   },
   async run({ zk, servers }) {
     const { config, membership, quorum, servers: serverStatuses, problems } = await servers.view(zk);
     return jsonReply({ version: config?.version ?? null, membership, quorum, servers: serverStatuses, problems });
   },
+});
+
+export const MetricsResponse = z.object({
+  timestampMs: z.number().describe("Unix time in milliseconds."),
+  servers: z.array(
+    z.object({
+      client: z.string().nullable(),
+      id: number,
+      metrics: z.record(z.string(), z.union([z.number(), z.string()])),
+    }),
+  ),
+  problems: Problems,
 });
 
 const metrics = route({
@@ -60,17 +74,7 @@ const metrics = route({
   responses: {
     200: {
       doc: "The metrics are described in docs/reference/metrics.md.",
-      schema: z.object({
-        timestampMs: z.number().describe("Unix time in milliseconds."),
-        servers: z.array(
-          z.object({
-            client: z.string().nullable(),
-            id: number,
-            metrics: z.record(z.string(), z.union([z.number(), z.string()])),
-          }),
-        ),
-        problems: Problems,
-      }),
+      schema: MetricsResponse,
     },
   },
   async run({ zk, servers }) {
@@ -97,6 +101,12 @@ const Client = z.object({
 /** V8 can take the product of both lengths to search a text for a longer one. */
 const MAX_SEARCH_LENGTH = 250;
 
+export const ClientsResponse = z.object({
+  total: z.int().nullable().describe("Null if no server reported its sessions."),
+  clients: z.array(Client),
+  problems: Problems,
+});
+
 const clients = route({
   method: "GET",
   address: `${address}/clients`,
@@ -112,11 +122,7 @@ const clients = route({
   responses: {
     200: {
       doc: "Sorted by the number of ephemeral nodes, descending.",
-      schema: z.object({
-        total: z.int().nullable().describe("Null if no server reported its sessions."),
-        clients: z.array(Client),
-        problems: Problems,
-      }),
+      schema: ClientsResponse,
     },
   },
   run: ({ zk, servers, clientReports, exchange, query: { search, limit } }) =>
@@ -147,6 +153,8 @@ const MAX_SESSIONS = 200;
 /** From 1 to `MAX_SESSIONS` IDs. */
 const SESSION_LIST = /^0x[0-9a-f]{1,16}(,0x[0-9a-f]{1,16}){0,199}$/;
 
+export const AddressesResponse = z.object({ addresses: z.record(z.string(), z.string()), problems: Problems });
+
 const addresses = route({
   method: "GET",
   address: `${address}/addresses`,
@@ -162,7 +170,7 @@ const addresses = route({
   responses: {
     200: {
       doc: "By session ID. It omits the sessions that are not connected.",
-      schema: z.object({ addresses: z.record(z.string(), z.string()), problems: Problems }),
+      schema: AddressesResponse,
     },
   },
   run: ({ zk, servers, clientReports, exchange, query }) =>
@@ -176,6 +184,13 @@ const addresses = route({
 
 const MAX_PATHS = 1000;
 
+export const ClientResponse = z.object({
+  ...Client.omit({ ephemerals: true }).shape,
+  ephemerals: z.array(z.string()).nullable().describe("Null if unknown."),
+  watches: z.array(z.string()).nullable().describe("Null if unknown."),
+  problems: Problems,
+});
+
 const client = route({
   method: "GET",
   address: `${address}/clients/{session}`,
@@ -183,12 +198,7 @@ const client = route({
   responses: {
     200: {
       doc: `At most ${MAX_PATHS} paths of each, and only those whose parent you may list.`,
-      schema: z.object({
-        ...Client.omit({ ephemerals: true }).shape,
-        ephemerals: z.array(z.string()).nullable().describe("Null if unknown."),
-        watches: z.array(z.string()).nullable().describe("Null if unknown."),
-        problems: Problems,
-      }),
+      schema: ClientResponse,
     },
   },
   run: ({ zk, servers, parameter, clientReports, exchange }) =>

@@ -1,10 +1,28 @@
 import { NoNodeError } from "@vivarium/client";
 import { z } from "zod";
 import { originOf } from "../http/callers.ts";
-import { jsonReply } from "../reply.ts";
+import { type JsonOf, jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
 
 const Value = z.object({ data: z.string().nullable(), encoding: z.literal("base64").optional() });
+
+export const HistoryResponse = z.object({
+  path: z.string(),
+  changes: z.array(
+    z.object({
+      time: z.string(),
+      zxid: z.string(),
+      what: z.enum(["created", "changed", "acl", "deleted"]),
+      session: z.string().describe("The session that made the change."),
+      server: z.int().describe("The ID of the server that created the session."),
+      before: Value.optional().describe("Omitted if the previous data is no longer in the logs."),
+      after: Value,
+      acl: z.array(z.string()).optional(),
+      bySessionClose: z.boolean(),
+    }),
+  ),
+  problems: z.array(z.string()).describe("Corrupt logs, which may hide changes."),
+});
 
 const history = route({
   method: "GET",
@@ -14,23 +32,7 @@ const history = route({
   responses: {
     200: {
       doc: "The latest 200 changes, oldest first. Includes only changes that the ACL at the time allowed the caller to read.",
-      schema: z.object({
-        path: z.string(),
-        changes: z.array(
-          z.object({
-            time: z.string(),
-            zxid: z.string(),
-            what: z.enum(["created", "changed", "acl", "deleted"]),
-            session: z.string().describe("The session that made the change."),
-            server: z.int().describe("The ID of the server that created the session."),
-            before: Value.optional().describe("Omitted if the previous data is no longer in the logs."),
-            after: Value,
-            acl: z.array(z.string()).optional(),
-            bySessionClose: z.boolean(),
-          }),
-        ),
-        problems: z.array(z.string()).describe("Corrupt logs, which may hide changes."),
-      }),
+      schema: HistoryResponse,
     },
   },
   async run({ zk, path, servers, admin, authorization, caller, logReads, exchange }) {
@@ -39,9 +41,10 @@ const history = route({
       if (!(error instanceof NoNodeError)) throw error;
     });
     const query = { path: servers.toServerPath(path) };
-    const { changes, problems } = await logReads.run(exchange, () =>
+    const result = await logReads.run(exchange, () =>
       admin.run({ method: "GET", command: "history", query, authorization, caller: originOf(caller) }),
     );
+    const { changes, problems } = result as JsonOf<typeof HistoryResponse>;
     return jsonReply({ path, changes, problems });
   },
 });

@@ -30,7 +30,7 @@ const Contender = z.object({
   session: z.string(),
   since: z.int().describe("Unix time in milliseconds."),
 });
-const Report = z.object({
+export const LocksResponse = z.object({
   isComplete: z
     .boolean()
     .describe("False if the subtree is too large to scan completely, or the caller may not list a part of it."),
@@ -57,7 +57,7 @@ const read = route({
     ...consistencyParameters,
     recursive: flag.default(false).describe("Report all locks in the subtree."),
   }),
-  responses: { 200: { doc: "Covers every lock format that the recipes support.", schema: Report } },
+  responses: { 200: { doc: "Covers every lock format that the recipes support.", schema: LocksResponse } },
   run: ({ zk, path, query, walks, exchange, accounts }) =>
     walks.run(exchange, async () => {
       await syncIfRequested(zk, path, query);
@@ -252,7 +252,7 @@ async function mayBeLockNodes(zk: ZooKeeper, path: string, sequential: readonly 
   return (await zk.exists(childOf(path, sample)))?.ephemeralOwner !== 0n;
 }
 
-function reportJson({ locks, deadlocks }: LockReport): Omit<z.output<typeof Report>, "isComplete"> {
+function reportJson({ locks, deadlocks }: LockReport): Omit<z.output<typeof LocksResponse>, "isComplete"> {
   const contenderJson = ({ path, kind, holder, sessionId, since }: LockReport["locks"][number]["holders"][number]) => ({
     path,
     kind,

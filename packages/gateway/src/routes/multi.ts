@@ -30,6 +30,10 @@ const Operation = z.discriminatedUnion("op", [
   z.strictObject({ op: z.literal("check"), path, version }),
 ]);
 
+export const MultiResponse = z.object({
+  results: z.array(z.object({ path: z.string(), stat: StatSchema.optional() })).describe("One result per operation."),
+});
+
 const run = route({
   method: "POST",
   address: "/v1/multi",
@@ -38,11 +42,7 @@ const run = route({
   responses: {
     200: {
       doc: "All operations were applied. On failure none is applied, and `index` identifies the failed one.",
-      schema: z.object({
-        results: z
-          .array(z.object({ path: z.string(), stat: StatSchema.optional() }))
-          .describe("One result per operation."),
-      }),
+      schema: MultiResponse,
     },
   },
   async run({ zk, session, body: { operations } }) {

@@ -1,10 +1,10 @@
 import { type CreateResult, NodeExistsError, NoNodeError, type Stat, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import { ifAbsent, ifMatches, isCreateOnly, matchesEtag } from "../conditions.ts";
-import { dataJson, etagOf, statHeaders, statJson, statText } from "../node-json.ts";
+import { dataJson, etagOf, type NodeResponse, statHeaders, statJson, statText } from "../node-json.ts";
 import { childOf, NODE_PATH, nodeUrl, reserveForParents } from "../node-url.ts";
 import { Problem } from "../problem.ts";
-import type { Reply } from "../reply.ts";
+import type { JsonOf, Reply } from "../reply.ts";
 import { bytesRoute, consistencyOf, consistencyParameters, flag, integerParameter, route } from "../route.ts";
 import { kind, MAX_TTL_MS, modeOf } from "./node-modes.ts";
 
@@ -50,8 +50,9 @@ const read = route({
       vary: "accept",
     };
     if (matchesEtag(header("if-none-match"), stat)) return { status: 304, headers };
-    if (wantsJson) return { status: 200, headers, json: { path, stat: statJson(stat), ...dataJson(data) } };
-    return { status: 200, headers, body: data };
+    if (!wantsJson) return { status: 200, headers, body: data };
+    const json: JsonOf<typeof NodeResponse> = { path, stat: statJson(stat), ...dataJson(data) };
+    return { status: 200, headers, json };
   },
 });
 

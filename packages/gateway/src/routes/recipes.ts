@@ -111,6 +111,8 @@ function recipeJson(view: RecipeView): z.output<typeof Recipe> {
   }
 }
 
+export const RecipeResponse = z.object({ recipe: Recipe.nullable() });
+
 const inspect = route({
   method: "GET",
   address: "/v1/recipes",
@@ -125,7 +127,7 @@ const inspect = route({
   responses: {
     200: {
       doc: "recipe is null if the node is missing or unreadable, or has no known layout.",
-      schema: z.object({ recipe: Recipe.nullable() }),
+      schema: RecipeResponse,
     },
   },
   run: ({ zk, path, query, walks, exchange }) =>
@@ -138,6 +140,13 @@ const inspect = route({
     }),
 });
 
+export const ServicesResponse = z.object({
+  services: z.array(z.object({ path: z.string(), instances: z.int() })),
+  isComplete: z
+    .boolean()
+    .describe("False if the subtree is too large to search completely, or the caller may not list a part of it."),
+});
+
 const services = route({
   method: "GET",
   address: "/v1/services",
@@ -147,12 +156,7 @@ const services = route({
   responses: {
     200: {
       doc: "Sorted by path.",
-      schema: z.object({
-        services: z.array(z.object({ path: z.string(), instances: z.int() })),
-        isComplete: z
-          .boolean()
-          .describe("False if the subtree is too large to search completely, or the caller may not list a part of it."),
-      }),
+      schema: ServicesResponse,
     },
   },
   run: ({ zk, path, query, walks, exchange }) =>

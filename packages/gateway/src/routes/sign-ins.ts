@@ -5,7 +5,7 @@ import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
 
 const address = "/v1/sign-in";
-const SignInStatus = z.object({
+export const SignInStatus = z.object({
   user: z.string().nullable().describe("Null if no user is signed in. Only `world` and `ip` ACL entries then apply."),
   isWritable: z.boolean().describe("Whether the console may change nodes."),
   isConnected: z.boolean().describe("Whether the gateway is connected to a server."),
