@@ -11,6 +11,7 @@ import { signInStatus, signOut, userGeneration } from "./gateway/sign-in.ts";
 import { LocksPage } from "./locks/locks-page.tsx";
 import { mayDiscardEdits } from "./navigation-guard.ts";
 import { NodePage } from "./node/node-page.tsx";
+import { OverviewPage } from "./overview/overview-page.tsx";
 import { ServicesPage } from "./recipes/services-page.tsx";
 import { currentRoute, linkTo, linkToNode, VIEWS, type View } from "./router.ts";
 import { SearchPage } from "./search/search-page.tsx";
@@ -21,6 +22,7 @@ import { TreeView } from "./tree/tree-view.tsx";
 import { WatchPage } from "./watch/watch-page.tsx";
 
 const viewLabels: Readonly<Record<View, string>> = {
+  overview: "Overview",
   nodes: "Nodes",
   services: "Services",
   search: "Search",
@@ -32,6 +34,9 @@ const viewLabels: Readonly<Record<View, string>> = {
 
 /** Views that show the tree in a sidebar. The other views cover the entire ensemble. */
 const VIEWS_WITH_TREE: ReadonlySet<View> = new Set(["nodes", "search", "watch", "locks"]);
+
+/** Views whose path is the base of a search, rather than the selected node. */
+const SEARCH_VIEWS: ReadonlySet<View> = new Set(["overview", "services"]);
 
 /** Returns why the data shown may be stale, or undefined if it is live. */
 function outageOf(view: View): string | undefined {
@@ -94,6 +99,7 @@ function CurrentView() {
   }
   return (
     <>
+      {view === "overview" && <OverviewPage key={path} base={path} />}
       {view === "nodes" && <NodePage key={path} path={path} />}
       {view === "services" && <ServicesPage key={path} base={path} />}
       {view === "search" && <SearchPage />}
@@ -110,7 +116,7 @@ function Header() {
   const { user, certificate, isWritable } = signInStatus.value;
   return (
     <header class="top">
-      <a class="brand" href={linkToNode("/")}>
+      <a class="brand" href={linkTo({ view: "overview" })}>
         <svg viewBox="0 0 24 24" width="22" height="22" aria-hidden="true">
           <path d="M12 21c0-7 0-9 7-15-9 0-13 4-7 15ZM12 21c-1-5-2-7-7-9 0 6 2 8 7 9Z" fill="currentColor" />
         </svg>
@@ -121,8 +127,11 @@ function Header() {
         {VIEWS.map((linkedView, index) => (
           <a
             key={linkedView}
-            aria-keyshortcuts={String(index + 1)}
-            href={linkTo({ view: linkedView, path: linkedView === "services" && view !== "services" ? "/" : path })}
+            aria-keyshortcuts={String(index)}
+            href={linkTo({
+              view: linkedView,
+              path: SEARCH_VIEWS.has(linkedView) && !SEARCH_VIEWS.has(view) ? "/" : path,
+            })}
             aria-current={linkedView === view ? "page" : undefined}
           >
             {viewLabels[linkedView]}

@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import { pathProblem } from "@vivarium/core/protocol";
 import { guardNavigation } from "./navigation-guard.ts";
 
-export const VIEWS = ["nodes", "services", "search", "watch", "locks", "clients", "ensemble"] as const;
+export const VIEWS = ["overview", "nodes", "services", "search", "watch", "locks", "clients", "ensemble"] as const;
 export type View = (typeof VIEWS)[number];
 
 export interface Route {
@@ -20,7 +20,7 @@ function parseRoute(hash: string): Route {
   const session = /^#\/clients\?session=(0x[0-9a-f]+)$/.exec(hash)?.[1];
   if (session !== undefined) return { view: "clients", path: "/", session };
   const [, name = "", rest = ""] = /^#\/(\w+)(\/.*)?$/.exec(hash) ?? [];
-  const view = VIEWS.find((each) => each === name) ?? "nodes";
+  const view = VIEWS.find((each) => each === name) ?? (rest === "" ? "overview" : "nodes");
   try {
     const path = decodeURIComponent(rest) || "/";
     const problem = pathProblem(path);

@@ -2,7 +2,7 @@
 import { Dialog } from "./components/dialog.tsx";
 
 const KEYS = {
-  "1 … 7": "Switch view",
+  "0 … 7": "Switch view",
   t: "Focus the tree",
   "↑ ↓ ← →": "Navigate, collapse and expand",
   Space: "Select a node",

@@ -39,7 +39,7 @@ test("every route refuses a malformed path", async (t) => {
   const { headers } = await openSession(fixture);
   const malformed = ["//", "//a", "/a/", "/a//b", "/a/.", "/a/./b", "/x/../a", "/a/..", "/../nodes/a"];
   const routes = [
-    ...["nodes", "children", "acl", "events", "locks", "history", "recipes", "services"].map(
+    ...["nodes", "children", "acl", "events", "locks", "history", "recipes", "services", "overview"].map(
       (name) => `GET /${name}PATH`,
     ),
     ...["PUT /nodesPATH?parents=true", "POST /nodesPATH?parents=true", "DELETE /nodesPATH?recursive=true"],

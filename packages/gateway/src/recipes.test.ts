@@ -15,6 +15,7 @@ import {
   ServiceDiscovery,
   ShardedQueue,
 } from "@vivarium/recipes";
+import type { Responses } from "./responses.ts";
 import { errorOf, type GatewayFixture, startGateway } from "./testing/gateway-fixture.ts";
 
 interface Listed {
@@ -173,6 +174,94 @@ test("services are found at any depth, and one without instances only beside ano
   assert.deepEqual(await find("/a/s"), { services: inA, isComplete: true });
   await zk.setACL("/b", [{ perms: Perms.ADMIN, id: { scheme: "world", id: "anyone" } }]);
   assert.deepEqual(await find("/"), { services: inA, isComplete: false });
+});
+
+const overviewOf = async ({ send }: GatewayFixture) =>
+  (await (await send("GET", "/v1/overview/")).json()) as Responses["overview"];
+
+const treeOf = (count: number, pathOf: (index: number) => string) =>
+  Object.fromEntries(Array.from({ length: count }, (_, index) => [pathOf(index), "data"]));
+
+for (const [title, tree, isComplete] of [
+  ["1,200 leaves", treeOf(1200, (i) => `/keys/${i}a`), true],
+  ["1,200 folders", treeOf(1200, (i) => `/keys/${i}a/b`), false],
+  ["a deep and wide tree", treeOf(2401, (i) => `/keys/${[...i.toString(7).padStart(4, "0")].join("a/")}a`), false],
+  ["30 large folders", treeOf(3000, (i) => `/keys-${i % 30}a/${i}a/b`), false],
+  ["300 other nodes in the root", treeOf(300, (i) => `/${i}a`), true],
+  ["a very long name", { [`/${"a".repeat(20_000)}/b`]: "" }, false],
+] as const) {
+  test(`a service is found beside ${title}`, async (t) => {
+    const fixture = await startGateway(t);
+    await fixture.server.seed(tree);
+    const discovery = new ServiceDiscovery(await fixture.server.connect(), "/shop/eu/services", { onError: ignore });
+    await discovery.register({ name: "orders" });
+    const found = await overviewOf(fixture);
+    assert.deepEqual(found.services, [{ path: "/shop/eu/services/orders", instances: 1 }]);
+    assert.equal(found.isComplete, isComplete);
+  });
+}
+
+test("the overview counts the items of each kind of queue, also of an idle one", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  const options = { codec: text, maxAttempts: 1 };
+  const flat = new Queue(zk, "/q/flat", options);
+  const nested = new PriorityQueue(zk, "/q/nested", { ...options, format: "kazoo" });
+  const sharded = new ShardedQueue(zk, "/q/sharded", { ...options, shardItems: 2 });
+  for (const value of "abcde") {
+    await Promise.all([flat.put(value), nested.put(value, { priority: 1 }), sharded.put(value)]);
+  }
+  for (const queue of [flat, nested, sharded]) {
+    await (await queue.take()).fail(new Error("failed"));
+    await queue.take();
+  }
+  const idle = new Queue(zk, "/q/idle", options);
+  await idle.put("a");
+  await (await idle.take()).done();
+  const busy = { items: 4, running: 1, dead: 1 };
+  assert.deepEqual((await overviewOf(fixture)).queues, [
+    { path: "/q/flat", ...busy },
+    { path: "/q/idle", items: 0, running: 0, dead: 0 },
+    { path: "/q/nested", ...busy },
+    { path: "/q/sharded", ...busy },
+  ]);
+});
+
+test("the overview has the leaders, and only the locks for which a client waits", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  await new Mutex(zk, "/quiet").acquire();
+  await new Semaphore(zk, "/spare", { limit: 2 }).acquire();
+  for (const [index, holder] of ["a", "b", "c"].entries()) {
+    await new LeaderLatch(zk, "/election", { holder, onError: ignore }).start();
+    const acquired = [new Mutex(zk, "/mutex", { holder }), new Semaphore(zk, "/slots", { limit: 1, holder })].map(
+      (lock) => lock.acquire().catch(ignore),
+    );
+    if (index === 0) await Promise.all(acquired);
+  }
+  const countOf = async (path: string) => (await zk.exists(path))?.numChildren;
+  while ((await countOf("/slots/leases")) !== 2 || (await countOf("/slots/locks")) !== 2);
+  const { elections, locks } = await overviewOf(fixture);
+  const contended = { holders: 1, waiting: 2, holder: "a" };
+  assert.deepEqual(elections, [{ path: "/election", type: "election", ...contended }]);
+  assert.deepEqual(locks, [
+    { path: "/mutex", type: "lock", ...contended },
+    { path: "/slots/leases", type: "semaphore", ...contended },
+  ]);
+});
+
+test("the overview shows nothing of what the caller may not read, and says that it is incomplete", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  await new LeaderLatch(zk, "/private/election", { onError: ignore }).start();
+  await zk.setACL("/private", [{ perms: Perms.ADMIN, id: { scheme: "world", id: "anyone" } }]);
+  assert.deepEqual(await overviewOf(fixture), {
+    services: [],
+    queues: [],
+    elections: [],
+    locks: [],
+    isComplete: false,
+  });
 });
 
 const plainNodes: readonly [title: string, tree: Record<string, string>][] = [

@@ -16,7 +16,7 @@ import type {
 import type { HistoryResponse } from "./routes/history.ts";
 import type { LocksResponse } from "./routes/locks.ts";
 import type { MultiResponse } from "./routes/multi.ts";
-import type { RecipeResponse, ServicesResponse } from "./routes/recipes.ts";
+import type { OverviewResponse, RecipeResponse, ServicesResponse } from "./routes/recipes.ts";
 import type { SignInStatus } from "./routes/sign-ins.ts";
 
 export type { NodeEvent } from "./events/node-event.ts";
@@ -34,6 +34,7 @@ export interface Responses {
   readonly locks: JsonOf<typeof LocksResponse>;
   readonly recipes: JsonOf<typeof RecipeResponse>;
   readonly services: JsonOf<typeof ServicesResponse>;
+  readonly overview: JsonOf<typeof OverviewResponse>;
   readonly ensemble: JsonOf<typeof EnsembleResponse>;
   readonly "ensemble/metrics": JsonOf<typeof MetricsResponse>;
   readonly "ensemble/addresses": JsonOf<typeof AddressesResponse>;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { createSampleData } from "../../../examples/sample-data.mjs";
-import { CreateMode, text } from "../../../packages/client/dist/index.js";
+import { CreateMode, Perms, text } from "../../../packages/client/dist/index.js";
 import {
   LeaderLatch,
   LeaderSelector,
@@ -31,6 +31,40 @@ async function startCurator({ server, after }) {
 }
 
 export const recipeSteps = {
+  async "the overview says how to start on an empty server, and then shows what runs and what fails"({
+    page,
+    server,
+    startGateway,
+    connectClient,
+    axe,
+    after,
+  }) {
+    const zk = await connectClient();
+    await zk.create("/overview");
+    const hostPort = `${server.hostPort}/overview`;
+    await page.goto((await startGateway({ hostPort })).base);
+    await region(page, "Ensemble").getByText("1 of 1 server serving").waitFor();
+    await region(page, "Add sample data").getByText(`sample-data.mjs ${server.hostPort}`).waitFor();
+    await assertAccessible(page, axe, "the overview of an empty server");
+
+    const workers = await createSampleData(hostPort);
+    after(() => Promise.all(workers.map((worker) => worker.close())));
+    const itemIn = (name, hasText) => region(page, name).getByRole("listitem").filter({ hasText });
+    await itemIn("Problems", "/shop/queues/mail has 2 dead items").waitFor();
+    await itemIn("Services", /orders.*3 instances/).waitFor();
+    await itemIn("Queues", "26 items, 3 running").waitFor();
+    await itemIn("Leaders", /scheduler.*worker-1.*2 other candidates/).waitFor();
+    await itemIn("Contended locks", /nightly-report.*worker-1.*2 waiting/).waitFor();
+    await assertAccessible(page, axe, "the overview");
+
+    await workers[0].close();
+    await itemIn("Leaders", "worker-2").waitFor();
+    await zk.setACL("/overview/shop/config", [{ perms: Perms.ADMIN, id: { scheme: "world", id: "anyone" } }]);
+    await page.getByText("The search was cut short").waitFor();
+    await itemIn("Problems", "mail").getByRole("link").click();
+    await region(page, "Queue").waitFor();
+  },
+
   async "the sample data is shown as services, an election, a group and a queue"({
     page,
     server,

@@ -34,6 +34,9 @@ async function takeScreenshots(browser, gateway, workers) {
       }
     }
   });
+  await take("overview", "/overview/", { width: 1180, height: 640 }, (page) =>
+    page.getByText("2 dead items").waitFor(),
+  );
   await take("node", "/nodes/shop/config/orders", { width: 1280, height: 480 }, waitForNode);
   await take("narrow", "/nodes/shop/config/orders", { width: 400, height: 760, colorScheme: "dark" }, waitForNode);
   await take("dead-letter", "/nodes/shop/queues/mail-dead/dead-0000000000", { width: 1280, height: 450 }, waitForNode);

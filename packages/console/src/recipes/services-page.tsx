@@ -3,7 +3,8 @@ import { formatCount } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson, nameOf } from "../gateway/nodes.ts";
-import { linkTo, linkToNode } from "../router.ts";
+import { linkToNode } from "../router.ts";
+import { BasePathField, IncompleteSearch } from "./base-path.tsx";
 
 const POLL_INTERVAL_MS = 3000;
 
@@ -12,31 +13,17 @@ export function ServicesPage({ base }: { readonly base: string }) {
   const { value, problem, isLoading } = usePolled(base, POLL_INTERVAL_MS, (signal) =>
     getJson("services", { path: base, signal }),
   );
-  const submit = (event: SubmitEvent) => {
-    event.preventDefault();
-    const path = String(new FormData(event.currentTarget as HTMLFormElement).get("base"));
-    location.hash = linkTo({ view: "services", path: `/${path.trim().replace(/^\/|\/$/g, "")}` });
-  };
   return (
     <main>
       <div class="page-head">
         <h1>Services</h1>
         {value !== undefined && <span class="muted">{formatCount(value.services.length, "service")}</span>}
         <span class="spacer" />
-        <form onSubmit={submit}>
-          <label>
-            Base path <input name="base" defaultValue={base} />
-          </label>
-        </form>
+        <BasePathField view="services" base={base} />
       </div>
       {isLoading && <Loading>Searching for services…</Loading>}
       {problem !== undefined && <p class="problem">{problem}</p>}
-      {value?.isComplete === false && (
-        <p class="hint">
-          The tree is too large to search completely, or you may not read all of it. Enter the base path of your
-          services.
-        </p>
-      )}
+      {value?.isComplete === false && <IncompleteSearch />}
       {value?.services.length === 0 && (
         <p class="muted">
           No services were found. This page shows those that are registered with the ServiceDiscovery of Vivarium or

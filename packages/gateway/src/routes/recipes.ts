@@ -1,6 +1,6 @@
 import {
   DEAD_LETTER_NAME,
-  findServices,
+  findRecipes,
   inspectNode,
   type NodeSummary,
   type RecipeView,
@@ -162,7 +162,44 @@ const services = route({
   run: ({ zk, path, query, walks, exchange }) =>
     walks.run(exchange, async () => {
       await syncIfRequested(zk, path, query);
-      return jsonReply(await findServices({ zk, reserveMemory: (bytes) => exchange.reserveMemory(bytes) }, path));
+      const found = await findRecipes({ zk, reserveMemory: (bytes) => exchange.reserveMemory(bytes) }, path);
+      return jsonReply({ services: found.services, isComplete: found.isComplete });
+    }),
+});
+
+const count = z.int().nullable();
+const FoundContenders = z.object({
+  path: z.string(),
+  type: z.enum(["election", "lock", "semaphore"]),
+  holders: z.int(),
+  waiting: z.int(),
+  holder: z.string().nullable().describe("The start of the data of the leader or first holder, if that is text."),
+});
+
+export const OverviewResponse = ServicesResponse.extend({
+  queues: z.array(
+    z.object({
+      path: z.string(),
+      items: count.describe("The items that are waiting, delayed or running. Each count is null if it is unknown."),
+      running: count,
+      dead: count,
+    }),
+  ),
+  elections: z.array(FoundContenders),
+  locks: z.array(FoundContenders).describe("The locks and semaphores for which a client waits."),
+});
+
+const overview = route({
+  method: "GET",
+  address: "/v1/overview",
+  takesNodePath: true,
+  summary: "List the services, queues, elections and contended locks in a subtree",
+  query: z.strictObject(consistencyParameters),
+  responses: { 200: { doc: "Each list is sorted by path.", schema: OverviewResponse } },
+  run: ({ zk, path, query, walks, exchange }) =>
+    walks.run(exchange, async () => {
+      await syncIfRequested(zk, path, query);
+      return jsonReply(await findRecipes({ zk, reserveMemory: (bytes) => exchange.reserveMemory(bytes) }, path));
     }),
 });
 
@@ -188,4 +225,4 @@ const redrive = route({
 });
 
 /** Routes that show nodes as the recipes that wrote them, for the console. */
-export const recipeRoutes = [inspect, services, redrive];
+export const recipeRoutes = [inspect, services, overview, redrive];

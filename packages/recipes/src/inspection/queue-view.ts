@@ -59,6 +59,7 @@ export const SAMPLE_SIZE = 16;
 /** Each shard costs requests. Of a queue with more, only the oldest are listed, and the counts are unknown. */
 const MAX_SHARDS = 1000;
 const MAX_ID_LENGTH = 64;
+const MAX_COUNTED_LOCKS = 1000;
 
 /** Returns the layout of the queue at this path, or null if there is no evidence of one. */
 export async function queueAt(zk: ZooKeeper, path: string): Promise<QueueLayout | null> {
@@ -107,6 +108,46 @@ export async function queueAround(zk: ZooKeeper, parent: string): Promise<QueueL
   }
   return null;
 }
+
+/** The numbers of a queue's nodes. Each is null if it is unknown. */
+export interface QueueCounts {
+  readonly path: string;
+  /** The items that are waiting, delayed or running. */
+  readonly items: number | null;
+  readonly running: number | null;
+  readonly dead: number | null;
+}
+
+/**
+ * Counts without listing all nodes, so its cost does not depend on the length of the queue.
+ * @param children a sample of the children of the queue's path; shards beyond it make the counts unknown
+ */
+export async function countQueue(
+  zk: ZooKeeper,
+  { path, isNested, isSharded }: QueueLayout,
+  children: ChildrenSample,
+): Promise<QueueCounts> {
+  const isMissing = async (parent: string) => (await readIfExists(zk, parent, 0)) === undefined;
+  const countChildren = async (parent: string) =>
+    (await sampleChildren(zk, parent, 1))?.total ?? ((await isMissing(parent)) ? 0 : null);
+  const countLocks = async (parent: string) => {
+    const locks = await sampleChildren(zk, parent, MAX_COUNTED_LOCKS);
+    // The locks of a flat queue may be at another path.
+    if (locks === null) return isNested && (await isMissing(parent)) ? 0 : null;
+    if (locks.names.length < locks.total) return null;
+    // A lock has the name of its entry. Beside it, there can be a node that identifies the acquisition.
+    return locks.names.filter((name) => parseAnyEntry(name) !== undefined).length;
+  };
+  const dead = await countChildren(queueNodesOf(path, isNested).deadLetters);
+  if (isSharded && children.names.length < children.total) return { path, items: null, running: null, dead };
+  const roots = isSharded ? children.names.filter(isShardName).map((name) => childPath(path, name)) : [path];
+  const nodes = roots.map((root) => queueNodesOf(root, isNested));
+  const items = sum(await readEach(nodes, ({ entries }) => countChildren(entries)));
+  return { path, items, running: sum(await readEach(nodes, ({ locks }) => countLocks(locks))), dead };
+}
+
+const sum = (counts: readonly (number | null)[]): number | null =>
+  counts.reduce((total, count) => (total === null || count === null ? null : total + count), 0);
 
 /** Returns false if the caller may not list the node. */
 async function visitIfListable(inspection: Inspection, path: string, visit: (name: string) => void): Promise<boolean> {

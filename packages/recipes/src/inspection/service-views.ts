@@ -1,17 +1,12 @@
 import { CodecError, childPath, type ZooKeeper } from "@vivarium/client";
 import { instanceCodec, type ServiceInstance } from "../discovery/service-instance.ts";
-import { NodeNames } from "../locking/index.ts";
 import {
-  bytesOfNames,
   type ChildrenSample,
   describeFirst,
   type Inspection,
-  type InspectionOptions,
   type NodeSummary,
   type ReadNode,
-  readEach,
   readIfExists,
-  sampleChildren,
   summaryOf,
 } from "./inspection.ts";
 
@@ -24,8 +19,6 @@ export interface ServiceView {
   readonly instances: readonly (NodeSummary & { readonly instance: InstanceFields | null })[];
 }
 
-/** The most nodes that a search for services visits. */
-const MAX_VISITED_NODES = 1000;
 /** No larger node is parsed. Parsed JSON can take twenty times the memory of its text. */
 export const MAX_INSTANCE_BYTES = 64 << 10;
 /** A payload with more values is not encoded again, because `JSON.stringify` is quadratic in the depth of nesting. */
@@ -89,56 +82,13 @@ export async function serviceView(
   return { type: "service", total, instances: instances.sort((a, b) => (a.createdMs ?? 0) - (b.createdMs ?? 0)) };
 }
 
-export interface FoundServices {
-  /** Sorted by path. A service without instances is recognized only beside another, or directly below the given path. */
-  readonly services: readonly { readonly path: string; readonly instances: number }[];
-  /** False if the subtree is too large to search completely, or if the caller may not read a part of it. */
-  readonly isComplete: boolean;
-}
-
 /** The number of children that are tried as instances, because a service can have other nodes too. */
 const SAMPLES = 3;
 
-async function hasInstances(zk: ZooKeeper, path: string, names: readonly string[]): Promise<boolean> {
+export async function hasInstances(zk: ZooKeeper, path: string, names: readonly string[]): Promise<boolean> {
   for (const name of names.slice(0, SAMPLES)) {
     const node = await readIfExists(zk, childPath(path, name), MAX_INSTANCE_BYTES);
     if (node !== undefined && (await isInstance(node))) return true;
   }
   return false;
-}
-
-/** Searches a subtree for services, breadth-first. */
-export async function findServices(
-  { zk, reserveMemory }: Omit<InspectionOptions, "limit">,
-  top: string,
-): Promise<FoundServices> {
-  const services: { path: string; parent: string; instances: number }[] = [];
-  let isComplete = true;
-  let visitsLeft = MAX_VISITED_NODES;
-  for (let level = [{ path: top, parent: "" }]; level.length > 0; ) {
-    const nextLevel: typeof level = [];
-    await readEach(level, async ({ path, parent }) => {
-      const children = await sampleChildren(zk, path, Math.max(SAMPLES, visitsLeft));
-      if (children === null) {
-        isComplete &&= (await readIfExists(zk, path, 0)) === undefined;
-        return;
-      }
-      const { names, total, stat } = children;
-      const mayBeEmptyService = total === 0 && stat.dataLength === 0 && stat.ephemeralOwner === 0n;
-      if (mayBeEmptyService || (await hasInstances(zk, path, names)))
-        return void services.push({ path, parent, instances: total });
-      // The children of locks and queues are not services.
-      if (names.length > 0 && names.every((name) => NodeNames.isForeign(name))) return;
-      const visited = names.slice(0, visitsLeft);
-      visitsLeft -= visited.length;
-      isComplete &&= visited.length === total;
-      reserveMemory(bytesOfNames(visited) + 2 * visited.length * path.length);
-      for (const name of visited) nextLevel.push({ path: childPath(path, name), parent: path });
-    });
-    level = nextLevel;
-  }
-  const bases = new Set(services.filter(({ instances }) => instances > 0).map(({ parent }) => parent));
-  if (top !== "/") bases.add(top);
-  const found = services.filter(({ parent }) => bases.has(parent)).sort((a, b) => (a.path < b.path ? -1 : 1));
-  return { services: found.map(({ path, instances }) => ({ path, instances })), isComplete };
 }

@@ -34,6 +34,7 @@ const ROUTES = {
     "/v1/locks/abuse",
     "/v1/recipes/abuse",
     "/v1/services/abuse",
+    "/v1/overview/abuse",
     "/v1/multi",
     "/v1/sign-in",
     "/v1/sessions",

@@ -23,6 +23,7 @@ const validRequests: readonly Request[] = [
     `/v1/locks${node}`,
     `/v1/recipes${node}?limit=5`,
     `/v1/services${node}`,
+    `/v1/overview${node}`,
     `/v1/history${node}`,
     "/v1/sign-in",
     "/v1/ensemble/clients/0x1",

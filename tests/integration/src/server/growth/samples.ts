@@ -304,6 +304,7 @@ const gatewaySamples: readonly Sample[] = [
   gateway("DELETE /v1/locks/*", 409, { rest: "/none" }, IN_SESSION),
   gateway("GET /v1/recipes/*", 200, { rest }),
   gateway("GET /v1/services/*", 200, { rest }),
+  gateway("GET /v1/overview/*", 200, { rest }),
   gateway("POST /v1/redrive/*", 409, { rest, query: { name: "dead-0000000000" } }),
   gateway("GET /v1/ensemble", 200),
   gateway("GET /v1/ensemble/addresses", 200, { query: { sessions: "0x1,0x2" } }),

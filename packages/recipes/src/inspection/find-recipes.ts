@@ -1,0 +1,209 @@
+/** A bounded search of a subtree for the services, queues, elections and contended locks of applications. */
+import { childPath, NoNodeError } from "@vivarium/client";
+import { parentOf } from "@vivarium/client/internal";
+import { NodeNames } from "../locking/index.ts";
+import { semaphoreMutexOf } from "../locks/holder-count.ts";
+import { type ContendersView, contendersView, isWaiter } from "./contender-views.ts";
+import { FairSteps } from "./fair-steps.ts";
+import {
+  bytesOfNames,
+  type ChildrenSample,
+  type Inspection,
+  type InspectionOptions,
+  readIfExists,
+  sampleChildren,
+  startInspection,
+} from "./inspection.ts";
+import { countQueue, type QueueCounts, queueWith } from "./queue-view.ts";
+import { hasInstances } from "./service-views.ts";
+
+export interface FoundContenders {
+  readonly path: string;
+  readonly type: ContendersView["type"];
+  readonly holders: number;
+  readonly waiting: number;
+  /** The start of the data of the leader or first holder. Null if it is unknown or binary. */
+  readonly holder: string | null;
+}
+
+/** Each list is sorted by path. */
+export interface FoundRecipes {
+  /** A service without instances is recognized only beside another, or directly below the given path. */
+  readonly services: { readonly path: string; readonly instances: number }[];
+  readonly queues: QueueCounts[];
+  readonly elections: FoundContenders[];
+  /** Only the locks and semaphores for which a client waits. */
+  readonly locks: FoundContenders[];
+  /** False if the subtree is too large to search completely, or if the caller may not read a part of it. */
+  readonly isComplete: boolean;
+}
+
+/** A step visits a node, or lists up to `NAMES_PER_STEP` names. It takes a few requests. */
+const MAX_STEPS = 1000;
+const NAMES_PER_STEP = 256;
+const CONCURRENT_STEPS = 8;
+/** The number of children in the first listing of a folder. Each further listing has eight times as many. */
+const FIRST_LISTING = 32;
+/** A node with a longer path is not visited. That also limits the depth. */
+const MAX_PATH_LENGTH = 1024;
+/** Of a lock with more nodes, the order is not determined. */
+const MAX_SORTED_CONTENDERS = 2000;
+const SERVER_NODES = "/zookeeper";
+
+type Step = () => Promise<void>;
+
+interface Folder {
+  readonly path: string;
+  readonly steps: FairSteps<Step>;
+  /** The children for which steps have been added. */
+  readonly seen: Set<string>;
+}
+
+/** @param top the root of the subtree */
+export function findRecipes(options: Omit<InspectionOptions, "limit">, top: string): Promise<FoundRecipes> {
+  return new Search(startInspection({ ...options, limit: 1 }), top).run();
+}
+
+class Search {
+  readonly #inspection: Inspection;
+  readonly #top: string;
+  readonly #services: FoundRecipes["services"] = [];
+  readonly #queues: QueueCounts[] = [];
+  readonly #contenders: FoundContenders[] = [];
+  #stepsLeft = MAX_STEPS;
+  #hasSkipped = false;
+
+  constructor(inspection: Inspection, top: string) {
+    this.#inspection = inspection;
+    this.#top = top;
+  }
+
+  async run(): Promise<FoundRecipes> {
+    const steps = new FairSteps<Step>();
+    steps.add(() => this.#visit(this.#top, steps));
+    while (!steps.isEmpty && this.#stepsLeft > 0) {
+      const batch = Array.from({ length: CONCURRENT_STEPS }, () => steps.take() ?? []).flat();
+      this.#stepsLeft -= batch.length;
+      await Promise.all(batch.map((step) => step()));
+    }
+    const bases = new Set(this.#services.flatMap(({ path, instances }) => (instances > 0 ? parentOf(path) : [])));
+    if (this.#top !== "/") bases.add(this.#top);
+    const locks = withSemaphoresJoined(this.#contenders.filter(({ type }) => type !== "election"));
+    return {
+      services: byPath(this.#services.filter(({ path }) => bases.has(parentOf(path)))),
+      queues: byPath(this.#queues),
+      elections: byPath(this.#contenders.filter(({ type }) => type === "election")),
+      locks: byPath(locks.filter(({ waiting }) => waiting > 0)),
+      isComplete: steps.isEmpty && !this.#hasSkipped,
+    };
+  }
+
+  async #visit(path: string, parentSteps: FairSteps<Step>): Promise<void> {
+    const children = await this.#list(path, FIRST_LISTING);
+    if (children === null || (path !== "/" && (await this.#recognize(path, children)))) return;
+    // Sequential nodes belong to some recipe, and have no other one below them.
+    if (children.names.every((name) => NodeNames.isForeign(name))) return;
+    this.#addChildren({ path, steps: new FairSteps(parentSteps), seen: new Set() }, children);
+  }
+
+  async #list(path: string, count: number): Promise<ChildrenSample | null> {
+    const { zk } = this.#inspection;
+    const children = await sampleChildren(zk, path, count);
+    if (children === null && (await readIfExists(zk, path, 0)) !== undefined) this.#hasSkipped = true;
+    return children;
+  }
+
+  /** Records the node if it is a recipe. Returns whether it is one. */
+  async #recognize(path: string, children: ChildrenSample): Promise<boolean> {
+    const { zk } = this.#inspection;
+    const { names, total, stat } = children;
+    const queue = await queueWith(zk, path, children);
+    const waiter = names.find(isWaiter);
+    // Ephemeral nodes with the names of entries are the locks of a queue that is elsewhere.
+    if (queue !== null && (queue.isNested || (await this.#isEphemeral(path, names[0])) !== true)) {
+      const shardCount = queue.isSharded ? names.length : 0;
+      this.#stepsLeft -= shardCount;
+      this.#queues.push(await countQueue(zk, queue, children));
+    } else if (waiter !== undefined && (await this.#isEphemeral(path, waiter)) !== false) {
+      await this.#addContenders(path, total);
+    } else if (
+      total === 0 ? stat.dataLength === 0 && stat.ephemeralOwner === 0n : await hasInstances(zk, path, names)
+    ) {
+      this.#services.push({ path, instances: total });
+    } else {
+      return false;
+    }
+    return true;
+  }
+
+  /** Returns undefined if there is no such child, or if the caller may not read it. */
+  async #isEphemeral(parent: string, name: string | undefined): Promise<boolean | undefined> {
+    const node = name === undefined ? undefined : await readIfExists(this.#inspection.zk, childPath(parent, name), 0);
+    return node?.stat == null ? undefined : node.stat.ephemeralOwner !== 0n;
+  }
+
+  async #addContenders(path: string, count: number): Promise<void> {
+    if (count > MAX_SORTED_CONTENDERS) {
+      this.#contenders.push({ path, type: "lock", holders: 1, waiting: count - 1, holder: null });
+      return;
+    }
+    this.#stepsLeft -= Math.floor(count / NAMES_PER_STEP);
+    const { type, total, holders, contenders } = await contendersView(this.#inspection, path);
+    const holder = contenders[0]?.data?.text ?? null;
+    if (total > 0) this.#contenders.push({ path, type, holders, waiting: total - holders, holder });
+  }
+
+  #addChildren(folder: Folder, { names, total }: ChildrenSample): void {
+    const { path, steps, seen } = folder;
+    const earlierCount = seen.size;
+    for (const name of names) {
+      const child = childPath(path, name);
+      if (child.length > MAX_PATH_LENGTH) this.#hasSkipped = true;
+      else if (!seen.has(name)) {
+        this.#inspection.reserveMemory(bytesOfNames([name, child]));
+        seen.add(name);
+        if (child !== SERVER_NODES) steps.add(() => this.#visit(child, steps));
+      }
+    }
+    if (names.length >= total) return;
+    if (seen.size > earlierCount) steps.add(() => this.#listMore(folder));
+    else this.#hasSkipped = true;
+  }
+
+  async #listMore(folder: Folder): Promise<void> {
+    if (await this.#hasOnlyData(folder.path)) return;
+    const children = await this.#list(folder.path, Math.min(8 * folder.seen.size, MAX_STEPS));
+    if (children !== null) this.#addChildren(folder, children);
+  }
+
+  /** Whether a folder has many children that are all leaves. Only an empty service or an empty queue is a leaf. */
+  async #hasOnlyData(path: string): Promise<boolean> {
+    const { zk } = this.#inspection;
+    // Apache ZooKeeper scans its whole tree to count the descendants of a node.
+    if (path === this.#top || (await zk.features()).length === 0) return false;
+    if (this.#queues.some((queue) => parentOf(queue.path) === path)) return false;
+    try {
+      const [stat, descendants] = await Promise.all([zk.exists(path), zk.getAllChildrenNumber(path)]);
+      return descendants > NAMES_PER_STEP && descendants === stat?.numChildren;
+    } catch (error) {
+      if (error instanceof NoNodeError) return true;
+      throw error;
+    }
+  }
+}
+
+/** The waiters of a semaphore are in a mutex beside its leases. That mutex's holder has a waiting lease too. */
+function withSemaphoresJoined(locks: readonly FoundContenders[]): FoundContenders[] {
+  const remaining = new Map(locks.map((lock) => [lock.path, lock]));
+  for (const semaphore of locks.filter(({ type }) => type === "semaphore")) {
+    const mutex = remaining.get(semaphoreMutexOf(semaphore.path));
+    if (mutex?.type !== "lock") continue;
+    remaining.delete(mutex.path);
+    if (semaphore.waiting > 0) remaining.set(semaphore.path, { ...semaphore, waiting: mutex.holders + mutex.waiting });
+  }
+  return [...remaining.values()];
+}
+
+function byPath<Item extends { readonly path: string }>(items: Item[]): Item[] {
+  return items.sort((a, b) => (a.path < b.path ? -1 : 1));
+}
