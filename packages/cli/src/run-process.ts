@@ -1,10 +1,15 @@
+import net from "node:net";
 import { errorStack } from "@vivarium/core/base";
+import { javaScriptRuntime } from "@vivarium/core/runtime";
 import type { StartServer } from "./commands/server/server-command.ts";
 import { ExitCode } from "./exit-code.ts";
 import { completeShortWrites, OutputMonitor } from "./output-monitor.ts";
 import { LOGGING_COMMANDS, type RunOptions, run } from "./run.ts";
 import { acceptStopRequests } from "./stop-requests.ts";
 import { processTerminal } from "./terminal.ts";
+
+/** How long each address of a name has to connect. Node.js allows 250 ms, which is too short for a distant server. */
+const MIN_ADDRESS_TIMEOUT_MS = 1000;
 
 const startServer: StartServer = async (options) => {
   const server = await (await import("./commands/server/start-full-server.ts")).startFullServer(options);
@@ -27,6 +32,9 @@ export async function runProcess({ version, program }: Pick<RunOptions, "version
     });
   }
 
+  // For `fetch` and the HTTP clients, which cannot use `raceAddresses`.
+  if (javaScriptRuntime.isNode && net.getDefaultAutoSelectFamilyAttemptTimeout() < MIN_ADDRESS_TIMEOUT_MS)
+    net.setDefaultAutoSelectFamilyAttemptTimeout(MIN_ADDRESS_TIMEOUT_MS);
   acceptStopRequests();
   completeShortWrites(process.stdout);
   completeShortWrites(process.stderr);

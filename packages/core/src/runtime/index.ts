@@ -84,6 +84,7 @@ export { canSharePort, NodeNetwork, NodeTlsNetwork, type TlsOptions } from "./no
 export { NodeRandom } from "./node-random.ts";
 export { renameWithRetry } from "./node-rename.ts";
 export { type InputReader, PacedInput } from "./paced-input.ts";
+export { connectSocket } from "./race-addresses.ts";
 export type { Random } from "./random.ts";
 export { SeededRandom } from "./seeded-random.ts";
 export { nextTurn } from "./system-timers.ts";

@@ -22,6 +22,7 @@ import {
 import { NodeClock } from "./node-clock.ts";
 import { reopenWithOnread } from "./node-internals.ts";
 import { PacedConnection } from "./paced-connection.ts";
+import { type AddressRace, connectTimeoutError, raceAddresses } from "./race-addresses.ts";
 
 const IPV4_IN_IPV6 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i;
 const noop = (): void => {};
@@ -78,12 +79,10 @@ export class NodeNetwork implements Network {
   connect(options: ConnectOptions): Connection {
     const { host, port, localAddress, timeoutMs, zeroCopyReads = false } = options;
     const connectOptions = { host, port, localAddress, lookup: lookupFor(options), noDelay: true, allowHalfOpen: true };
-    if (!zeroCopyReads || !CAN_SHARE_READ_BUFFER) return new NodeConnection(net.connect(connectOptions), timeoutMs);
-    const onread = {
-      buffer: readBuffers().large,
-      callback: (size: number, bytes: Uint8Array) => connection.receive(bytes.subarray(0, size)),
-    };
-    const connection: NodeConnection = new NodeConnection(net.connect({ ...connectOptions, onread }), timeoutMs);
+    const connection = new NodeConnection(null);
+    const callback = (size: number, bytes: Uint8Array) => connection.receive(bytes.subarray(0, size));
+    const reads = zeroCopyReads && CAN_SHARE_READ_BUFFER ? { onread: { buffer: readBuffers().large, callback } } : {};
+    connection.connectTcp((attempt) => net.connect({ ...connectOptions, ...reads, ...attempt }), timeoutMs);
     return connection;
   }
 
@@ -280,6 +279,9 @@ class NodeListener implements Listener {
   }
 }
 
+/** Performs any handshake on a new socket, and then calls `onReady`. */
+type Prepare<S> = (socket: S, onReady: () => void) => void;
+
 class NodeConnection implements Connection {
   remoteAddress = "";
   remotePort = 0;
@@ -290,8 +292,9 @@ class NodeConnection implements Connection {
   onDrain: () => void = noop;
   onEnd: () => void = () => this.end();
   onClose: (error: Error | null) => void = noop;
-  /** The outermost socket. It is null while an outgoing TLS connection waits for its certificate files. */
+  /** The outermost socket. It is null until an outgoing connection has reached its peer. */
   #socket: net.Socket | null;
+  #abortDial: ((reason?: Error) => void) | null = null;
   /** The TCP socket under TLS, after `startTls`. */
   #plain: net.Socket | null = null;
   #transport: TlsLayer["transport"] | null = null;
@@ -299,33 +302,73 @@ class NodeConnection implements Connection {
   #isDestroyed = false;
   #error: Error | null = null;
 
-  /** @param socket a connected or connecting TCP socket; null if {@link connectTls} will be called */
-  constructor(socket: net.Socket | null, connectTimeoutMs?: number) {
+  /** @param socket a connected TCP socket; null if {@link connectTcp} or {@link connectTls} will be called */
+  constructor(socket: net.Socket | null) {
     this.#socket = socket;
     if (socket === null) return;
-    if (socket.connecting) this.#awaitConnect(socket, "connect", connectTimeoutMs);
-    else this.#saveAddresses(socket);
+    this.#saveAddresses(socket);
     this.#forwardEvents(socket);
+  }
+
+  /** Opens the socket of an outgoing TCP connection. */
+  connectTcp(open: AddressRace<net.Socket>["open"], timeoutMs: number | undefined): void {
+    this.#dial(open, timeoutMs, (_socket, onReady) => onReady());
   }
 
   /** Opens the socket of an outgoing TLS connection. The timeout includes the handshake. */
   connectTls({ verify, ...options }: TlsConnectOptions, timeoutMs: number | undefined): void {
     if (this.#isDestroyed) return this.onClose(null);
     // Loaded on demand, so that a program without TLS starts a few milliseconds sooner.
-    const socket = process.getBuiltinModule("node:tls").connect(options);
-    socket.setNoDelay(true);
-    this.#socket = socket;
+    const { connect } = process.getBuiltinModule("node:tls");
     this.#isSecure = true;
-    this.#awaitConnect(socket, verify === undefined ? "secureConnect" : "verified", timeoutMs);
-    this.#forwardEvents(socket);
-    if (verify === undefined) return;
-    // Nothing that an unverified server sends may be delivered.
-    socket.pause();
-    socket.once("secureConnect", () => {
-      verify(socket).then(
-        () => socket.destroyed || socket.resume().emit("verified"),
-        (error: Error) => socket.destroy(error),
-      );
+    const shakeHands = (socket: tls.TLSSocket, onReady: () => void): void => {
+      socket.setNoDelay(true);
+      if (verify === undefined) return void socket.once("secureConnect", onReady);
+      // Nothing that an unverified server sends may be delivered.
+      socket.pause();
+      socket.once("secureConnect", () => {
+        verify(socket).then(
+          () => {
+            if (socket.destroyed) return;
+            socket.resume();
+            onReady();
+          },
+          (error: Error) => socket.destroy(error),
+        );
+      });
+    };
+    // A socket from `configure` may be connected already, and then reports no `connect` event.
+    if (options.socket !== undefined) this.#use(connect(options), shakeHands, this.#startTimeout(timeoutMs));
+    else this.#dial((attempt) => connect({ ...options, ...attempt }), timeoutMs, shakeHands);
+  }
+
+  #dial<S extends net.Socket>(open: AddressRace<S>["open"], timeoutMs: number | undefined, prepare: Prepare<S>): void {
+    this.#abortDial = raceAddresses({
+      open,
+      onConnect: (socket) => this.#use(socket, prepare, timeout),
+      onFail: (error) => {
+        clearTimeout(timeout);
+        this.#isDestroyed = true;
+        this.onClose(error);
+      },
+    });
+    const timeout = this.#startTimeout(timeoutMs);
+  }
+
+  #startTimeout(timeoutMs: number | undefined): NodeJS.Timeout | undefined {
+    return timeoutMs === undefined
+      ? undefined
+      : setTimeout(() => this.destroy(connectTimeoutError(timeoutMs)), timeoutMs);
+  }
+
+  #use<S extends net.Socket>(socket: S, prepare: Prepare<S>, timeout: NodeJS.Timeout | undefined): void {
+    this.#abortDial = null;
+    this.#attach(socket);
+    socket.once("close", () => clearTimeout(timeout));
+    prepare(socket, () => {
+      clearTimeout(timeout);
+      this.#saveAddresses(socket);
+      this.onConnect();
     });
   }
 
@@ -361,9 +404,9 @@ class NodeConnection implements Connection {
     if (secured !== null) this.#attach(secured);
   }
 
-  #attach(secured: net.Socket): void {
-    this.#socket = secured;
-    this.#forwardEvents(secured);
+  #attach(socket: net.Socket): void {
+    this.#socket = socket;
+    this.#forwardEvents(socket);
   }
 
   /** Forwards a socket's events. Once TLS wraps the socket, only its errors are still relevant. */
@@ -381,22 +424,6 @@ class NodeConnection implements Connection {
       socket.destroy();
     });
     socket.on("close", () => isOutermost() && this.onClose(this.#error));
-  }
-
-  #awaitConnect(socket: net.Socket, event: "connect" | "secureConnect" | "verified", timeoutMs?: number): void {
-    const timeout =
-      timeoutMs === undefined
-        ? undefined
-        : setTimeout(() => {
-            const error = new Error(`not connected after ${timeoutMs} ms`);
-            socket.destroy(Object.assign(error, { code: "ETIMEDOUT" }));
-          }, timeoutMs);
-    socket.once(event, () => {
-      clearTimeout(timeout);
-      this.#saveAddresses(socket);
-      this.onConnect();
-    });
-    socket.once("close", () => clearTimeout(timeout));
   }
 
   /** Saves the addresses, which the socket no longer reports after it closes. */
@@ -450,6 +477,7 @@ class NodeConnection implements Connection {
 
   destroy(reason?: Error): void {
     this.#isDestroyed = true;
+    this.#abortDial?.(reason);
     this.#socket?.destroy(reason);
   }
 }

@@ -1,8 +1,8 @@
-import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { connect } from "node:net";
 import { json } from "node:stream/consumers";
 import type { Zxid } from "@vivarium/core/protocol";
+import { connectSocket } from "@vivarium/core/runtime";
 import { settingIn } from "./pod-config.ts";
 import { podHost, type Release } from "./release.ts";
 import type { RunningPeer, Situation } from "./start-decision.ts";
@@ -68,13 +68,7 @@ async function readiness(host: string, settings: string, timeoutMs: number): Pro
 }
 
 async function isListening(host: string, port: number, timeoutMs: number): Promise<boolean> {
-  const socket = connect({ host, port });
-  try {
-    await once(socket, "connect", { signal: AbortSignal.timeout(timeoutMs) });
-    return true;
-  } catch {
-    return false;
-  } finally {
-    socket.destroy();
-  }
+  const socket = await connectSocket((attempt) => connect({ host, port, ...attempt }), timeoutMs).catch(() => null);
+  socket?.destroy();
+  return socket !== null;
 }

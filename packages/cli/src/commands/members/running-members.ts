@@ -1,6 +1,7 @@
-import { connect } from "node:net";
+import { connect, type Socket } from "node:net";
 import { viewMembers } from "@vivarium/client/internal";
 import { formatHostAndPort, type HostAndPort, type Member } from "@vivarium/core/protocol";
+import { connectSocket } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 
 /** The timeout for checking whether another member is running. */
@@ -58,19 +59,25 @@ type PortState = "open" | "closed" | "unreachable";
 
 /** Finds out whether a server listens at an address, without sending anything. */
 export function probePort({ host, port }: HostAndPort): Promise<PortState> {
+  const connecting = connectSocket((attempt) => connect({ host, port, ...attempt }), PROBE_TIMEOUT_MS);
+  return connecting.then(stateOfConnected, stateAfterError);
+}
+
+function stateAfterError({ code }: NodeJS.ErrnoException): PortState {
+  return code === "ECONNREFUSED" || code === "ECONNRESET" ? "closed" : "unreachable";
+}
+
+function stateOfConnected(socket: Socket): Promise<PortState> {
   return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: PROBE_TIMEOUT_MS });
     const finish = (state: PortState): void => {
       resolve(state);
       socket.destroy();
     };
-    socket.on("connect", () => socket.setTimeout(PROXY_CLOSE_MS));
-    // After a pause of this process, timers run before socket events. A refusal or close that has arrived must win.
-    socket.on("timeout", () => setImmediate(finish, socket.connecting ? "unreachable" : "open"));
+    socket.setTimeout(PROXY_CLOSE_MS);
+    // After a pause of this process, timers run before socket events. A close that has arrived must win.
+    socket.on("timeout", () => setImmediate(finish, "open"));
     socket.on("data", () => finish("open"));
-    socket.on("error", ({ code }: NodeJS.ErrnoException) =>
-      finish(code === "ECONNREFUSED" || code === "ECONNRESET" ? "closed" : "unreachable"),
-    );
+    socket.on("error", (error) => finish(stateAfterError(error)));
     socket.on("end", () => finish("closed"));
   });
 }
