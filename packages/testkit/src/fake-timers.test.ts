@@ -15,7 +15,10 @@ const CALLS = `
     const zk = await server.connect();
     await zk.create("/a");
     await assert.rejects(zk.getData("/missing"), { name: "NoNodeError" });
+    const wallMs = zk.environment.clock.wallMs();
     fakeMs += 3_600_000;
+    mock.timers.tick(3_600_000);
+    assert.ok(zk.environment.clock.wallMs() < wallMs + 3_600_000, "a lock would take this for a sleep of the machine");
     assert.equal(zk.state, "connected");
     await server.stop();
   }`;

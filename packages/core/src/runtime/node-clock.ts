@@ -1,16 +1,16 @@
 import { performance } from "node:perf_hooks";
 import { acceptPriority } from "./accept-priority.ts";
 import type { Clock, Timer, TimerOptions } from "./clock.ts";
-import { everyTurn, systemTimers } from "./system-timers.ts";
+import { everyTurn, systemNow, systemTimers } from "./system-timers.ts";
 
-/** The operating system's clock and Node.js timers. Fake timers affect only `wallMs`. */
+/** The operating system's clock and Node.js timers. Fake timers do not affect them. */
 export class NodeClock implements Clock {
   monotonicMs(): number {
     return performance.now();
   }
 
   wallMs(): number {
-    return Date.now();
+    return systemNow();
   }
 
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer {

@@ -1,5 +1,5 @@
 /**
- * The timers of Node.js, even while an application's tests have replaced them with the fake timers of Jest, Sinon or
+ * The timers and the wall clock of Node.js, even while an application's tests have replaced them with the fake timers of Jest, Sinon or
  * `node:test`. A session lives in real time, so its requests, pings and reconnections must not wait for a fake clock.
  */
 import timers from "node:timers";
@@ -19,6 +19,16 @@ function originalTimers(): Timers | undefined {
 }
 
 let original = originalTimers();
+
+/** Finds the built-in `Date`. Fake timers replace the global one, but their dates still inherit from its prototype. */
+function builtInDate(): DateConstructor {
+  let prototype = Object.getPrototypeOf(new Date());
+  while (!Object.hasOwn(prototype, "getTime")) prototype = Object.getPrototypeOf(prototype);
+  return prototype.constructor;
+}
+
+/** The original `Date.now`. The client would take a fake clock that advances for a sleep of the machine. */
+export const systemNow: () => number = builtInDate().now;
 
 /** Returns the original timer functions, or the current ones if they have been replaced ever since the import. */
 export function systemTimers(): Timers {
