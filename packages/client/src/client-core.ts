@@ -18,6 +18,7 @@ import { bulk, retryInSession, sendOnce } from "./retry.ts";
 import { ServerList } from "./server-list.ts";
 import { formatSessionId, type SessionEvent, type SessionState } from "./session-event.ts";
 import { beginSpan } from "./spans.ts";
+import { withJson } from "./to-json.ts";
 import type { Watcher } from "./watch-registry.ts";
 
 type SessionListener = (event: SessionEvent) => void;
@@ -194,6 +195,7 @@ export class ClientCore {
   }
 
   #onEvent(event: SessionEvent): void {
+    withJson(event);
     if (event.type === "connectFailed") this.failures.set(event.server, event.error);
     else if (event.type === "connected" || event.type === "readOnly") this.failures.clear();
     else if (event.type === "expired") this.#warnIfUnobserved(event.sessionId);

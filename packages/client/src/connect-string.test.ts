@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatHost, parseConnectString } from "./connect-string.ts";
+import { inspect } from "node:util";
+import { formatHost, parseConnectString, parseHosts } from "./connect-string.ts";
 import { clientHosts, mergeHosts } from "./ensemble-config.ts";
 import { ClientOptionError } from "./errors.ts";
 
@@ -10,6 +11,8 @@ const validCases: [text: string, hosts: string[], chroot: string][] = [
   ["a:1,b:2/app/x", ["a:1", "b:2"], "/app/x"],
   ["[::1]:99,[fe80::1]/c", ["[::1]:99", "[fe80::1]:2181"], "/c"],
   ["a:1/", ["a:1"], ""],
+  ["10.0.0.1,zk.1,1a,123456789012", ["10.0.0.1:2181", "zk.1:2181", "1a:2181", "123456789012:2181"], ""],
+  ["a:1/users/bob@REALM/k=v", ["a:1"], "/users/bob@REALM/k=v"],
 ];
 for (const [text, hosts, chroot] of validCases) {
   test(`parses ${text}`, () => {
@@ -40,6 +43,16 @@ const invalidCases: [text: string, says: RegExp][] = [
   ["a:1;b:2", /separated by commas; write a:1,b:2/],
   ["a:1 b:2/x", /separated by commas; write a:1,b:2/],
   ["a:1/x,b:2/x", /once, at the end; write a:1,b:2\/x/],
+  // These must never be passed to a resolver, which would take them for addresses of other machines.
+  ["2181", /2181 is a port without a host; .* localhost:2181/],
+  ["a:2181,2182/x", /localhost:2182/],
+  ["[2181]:1", /localhost:2181/],
+  ["2130706433:2181", /read as the IP address 127\.0\.0\.1/],
+  ["10.1:2181", /10\.0\.0\.1/],
+  ["192.168.1", /192\.168\.0\.1/],
+  ["010.0.0.1", /8\.0\.0\.1/],
+  ["0X7f.1", /127\.0\.0\.1/],
+  ["２１８１", /0\.0\.8\.133/],
 ];
 for (const [text, expected] of invalidCases) {
   test(`rejects ${JSON.stringify(text)} and suggests a fix`, () => {
@@ -47,6 +60,27 @@ for (const [text, expected] of invalidCases) {
       () => parseConnectString(text),
       (error) => error instanceof ClientOptionError && expected.test(error.message),
     );
+  });
+}
+
+for (const delimiter of ["", ..."@:/,; ?#=[]%\n", "://"]) {
+  test(`no error repeats a password that contains ${JSON.stringify(delimiter)}`, () => {
+    const password = `SECRET${delimiter}SECRET`;
+    const texts = [
+      ...["", "digest:", "a:1,", "zk://", "dns-srv://"].flatMap((start) => [
+        `${start}user:${password}@host`,
+        `${start}user:${password}@host:2181/app`,
+      ]),
+      `user:12/${password}@host:2181`,
+      `host:2181?password=${password}`,
+      `host:2181;password=${password}`,
+    ];
+    for (const text of texts) {
+      for (const parse of [parseConnectString, parseHosts]) {
+        const isSafe = (error: unknown) => error instanceof ClientOptionError && !inspect(error).includes("SECRET");
+        assert.throws(() => parse(text), isSafe, text);
+      }
+    }
   });
 }
 

@@ -2,6 +2,7 @@ import { channel } from "node:diagnostics_channel";
 import { bindToCaller } from "./caller-context.ts";
 import type { Request } from "./request.ts";
 import type { SessionMachine } from "./session-machine.ts";
+import { withJson } from "./to-json.ts";
 
 /**
  * The `node:diagnostics_channel` that receives a {@link RequestTrace} for each completed call. Tracing costs nothing
@@ -58,6 +59,6 @@ export function traceRequest(request: Request, machine: SessionMachine): void {
       server: machine.server,
       sessionId: machine.session.id,
     };
-    requests.publish(trace);
+    requests.publish(withJson(trace));
   });
 }

@@ -11,6 +11,7 @@ import { CredentialRenewal } from "./renewal.ts";
 import type { Request } from "./request.ts";
 import type { SessionEvent } from "./session-event.ts";
 import { type MachineDriver, type MachineOptions, SessionMachine } from "./session-machine.ts";
+import type { SleepDetector } from "./sleep-detector.ts";
 import { type GuardedSession, guard, unguard } from "./stall-guard.ts";
 
 /** A new output buffer is sized from the last write, within these bounds, so that an idle client holds little memory. */
@@ -99,7 +100,7 @@ export class Driver implements MachineDriver, GuardedSession {
   submit(request: Request, timeoutMs: number): void {
     if (!this.#flushing) this.#turnMs = this.nowMs;
     request.deadlineMs = this.#turnMs + timeoutMs;
-    this.machine.submit(request, this.#turnMs);
+    this.machine.submit(request, Math.max(this.#turnMs, this.machine.sleepDetector.afterJumpMs));
     this.#flushSoon();
     if (request.deadlineMs < this.#timerAtMs) this.#arm();
   }
@@ -300,15 +301,12 @@ export class Driver implements MachineDriver, GuardedSession {
     this.#arm();
   }
 
-  /** How long the machine may have slept since a server last responded. If it has, the client asks the server. */
-  unconfirmedSleepMs(): number {
+  /** Updates the sleep detector from the clocks, and returns it. After a jump, the client pings the server. */
+  checkSleep(): SleepDetector {
     this.#readClocks();
-    const { unconfirmedMs } = this.machine.sleepDetector;
-    if (unconfirmedMs === 0) return 0;
-    // The caller's next request must count as sent after the jump, even if this turn already has requests.
-    this.#turnMs = this.nowMs;
-    this.#arm();
-    return unconfirmedMs;
+    const { sleepDetector } = this.machine;
+    if (sleepDetector.unconfirmedMs > 0) this.#arm();
+    return sleepDetector;
   }
 
   // --- time

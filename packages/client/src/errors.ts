@@ -51,7 +51,9 @@ export class RequestError extends ZooKeeperError {
     this.mayHaveHappened = context.mayHaveHappened ?? false;
     if (context.index !== undefined) this.index = context.index;
     this.message = messageOf(labelOf(this), context);
-    if (context.cause !== undefined) this.cause = context.cause;
+    // As in a built-in error, `cause` is not enumerable. It can be any value, even one that JSON cannot represent.
+    if (context.cause !== undefined)
+      Object.defineProperty(this, "cause", { value: context.cause, writable: true, configurable: true });
     // Capture the stack again, because its first line holds the name and message at the time of capture.
     Error.captureStackTrace(this, new.target);
   }

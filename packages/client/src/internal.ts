@@ -3,7 +3,7 @@ export { ADVICE, errorMessage } from "@vivarium/core/base";
 export { parentOf, pathProblem } from "@vivarium/core/protocol";
 export { digestId } from "./acl.ts";
 export { bindToCaller, CallerContext, runDetached } from "./caller-context.ts";
-export { parseConnectString } from "./connect-string.ts";
+export { hostProblem, parseConnectString, redactConnectString } from "./connect-string.ts";
 export { copyAcl, copyData, copyOptions, copyValue } from "./copy-arguments.ts";
 export {
   checkWaitOptions,
@@ -32,5 +32,14 @@ export {
   retryInSession,
   SEND_ONCE,
 } from "./retry.ts";
+export { withJson } from "./to-json.ts";
 export { chrootOf } from "./transaction.ts";
-export { canSendNow, countLocks, lockRemainingMs, onAuthAdded, rejectsCalls, unconfirmedSleepMs } from "./zookeeper.ts";
+export {
+  canSendNow,
+  countLocks,
+  lockRemainingMs,
+  onAuthAdded,
+  rejectsCalls,
+  sleepCount,
+  unconfirmedSleepMs,
+} from "./zookeeper.ts";

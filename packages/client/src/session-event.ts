@@ -101,7 +101,7 @@ export function formatSessionId(id: bigint): string {
 export interface SessionInfo {
   /** The session id, or 0 before the first connection. */
   id: bigint;
-  /** The session password. Keep it secret: it allows taking over the session. */
+  /** The session password. Keep it secret: it allows taking over the session. `JSON.stringify` omits it. */
   password: Uint8Array;
   /** The highest zxid that the session has seen. The client does not use a server that is behind it. */
   lastZxid?: number;

@@ -1,5 +1,6 @@
 import type { Reader } from "@vivarium/core/jute";
 import type { Stat } from "@vivarium/core/protocol";
+import { withJson } from "./to-json.ts";
 
 /** Reads a Stat field by field. The generic record codec is too slow for this hot path. */
 export function readStat(reader: Reader): Stat {
@@ -14,7 +15,7 @@ export function readStat(reader: Reader): Stat {
   const dataLength = reader.int();
   const numChildren = reader.int();
   const pzxid = reader.number();
-  return {
+  return withJson({
     czxid,
     mzxid,
     ctime,
@@ -26,7 +27,7 @@ export function readStat(reader: Reader): Stat {
     dataLength,
     numChildren,
     pzxid,
-  };
+  });
 }
 
 /** Reads ephemeralOwner without creating a bigint in the common case of zero. */

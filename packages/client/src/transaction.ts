@@ -34,6 +34,7 @@ import { type CreateResult, type GetDataResult, withoutChroot } from "./operatio
 import type { Data } from "./request.ts";
 import { explainErrorCode } from "./request-failures.ts";
 import { callError, dataError, pathCallError, SIGNATURES, throwIfError } from "./signatures.ts";
+import { withJson } from "./to-json.ts";
 
 /** The parts of the client that a transaction builder needs. */
 export interface TransactionHost {
@@ -383,15 +384,15 @@ function operationError(
 function outcomeOf(result: MultiResult, host: TransactionHost): unknown {
   switch (result.type) {
     case OpCode.create2:
-      return { path: withoutChroot(result.path, host.chroot.length), stat: result.stat };
+      return { path: withoutChroot(result.path, host.chroot.length), stat: withJson(result.stat) };
     case OpCode.create:
       return { path: withoutChroot(result.path, host.chroot.length) };
     case OpCode.setData:
-      return result.stat;
+      return withJson(result.stat);
     case OpCode.getData:
       return {
         data: result.data === null ? null : Buffer.from(result.data.buffer, result.data.byteOffset, result.data.length),
-        stat: result.stat,
+        stat: withJson(result.stat),
       };
     case OpCode.getChildren:
       return result.children;

@@ -100,6 +100,7 @@ import {
   throwIfError,
   usageError,
 } from "./signatures.ts";
+import { withSessionJson } from "./to-json.ts";
 import { ReadTransaction, Transaction, type TransactionHost } from "./transaction.ts";
 import {
   createWithFallbacks,
@@ -769,7 +770,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** The session's id, password and last zxid, for resuming it elsewhere. Keep the password secret. */
   get session(): SessionInfo {
-    return this.#core.machine.session;
+    return withSessionJson(this.#core.machine.session);
   }
 
   /** The negotiated session timeout in milliseconds, or 0 before the first connection. */
@@ -812,8 +813,8 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /** @internal */
-  get unconfirmedSleepMs(): number {
-    return this.#core.driver.unconfirmedSleepMs();
+  get sleep(): { readonly jumps: number; readonly unconfirmedMs: number } {
+    return this.#core.driver.checkSleep();
   }
 
   /** @internal */
@@ -1000,10 +1001,16 @@ export function lockRemainingMs(zk: ZooKeeper): number {
 
 /**
  * How long the machine may have slept since a server last responded, in milliseconds. `lockRemainingMs` and
- * `sessionRemainingMs` do not include that time. A jump of the wall clock has the same effect.
+ * `sessionRemainingMs` do not include that time. A jump of the wall clock has the same effect. The response to any request
+ * that is made after this call resets it.
  */
 export function unconfirmedSleepMs(zk: ZooKeeper): number {
-  return zk.unconfirmedSleepMs;
+  return zk.sleep.unconfirmedMs;
+}
+
+/** How often the machine may have slept since the client was created. */
+export function sleepCount(zk: ZooKeeper): number {
+  return zk.sleep.jumps;
 }
 
 /**

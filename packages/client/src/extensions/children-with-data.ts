@@ -1,4 +1,5 @@
 /** Reads a node's children together with their data: in one request if the server can, otherwise child by child. */
+
 import { ProtocolError } from "@vivarium/core/jute";
 import {
   ExtendedMultiReadRequest,
@@ -19,6 +20,7 @@ import { MarshallingError, NoNodeError, UnimplementedError } from "../errors.ts"
 import type { GetDataResult } from "../operations.ts";
 import type { Operation } from "../request.ts";
 import { BULK } from "../retry.ts";
+import { withJson } from "../to-json.ts";
 import { limitsOf, type TreeClient } from "../tree-operations.ts";
 
 /** Options for `getChildrenWithData`. */
@@ -60,8 +62,12 @@ function copyOf(data: Uint8Array | null): Buffer | null {
 function resultOf({ children: names, stat, stats, data }: ListWithDataResponse): ChildrenWithData {
   if (stats.length !== names.length || data.length !== names.length)
     throw new ProtocolError(`a list of ${names.length} names has ${stats.length} Stats and ${data.length} values`);
-  const children = names.map((name, at) => ({ name, data: copyOf(data[at] ?? null), stat: stats[at] as Stat }));
-  return { children, stat, atomic: true };
+  const children = names.map((name, at) => ({
+    name,
+    data: copyOf(data[at] ?? null),
+    stat: withJson(stats[at] as Stat),
+  }));
+  return { children, stat: withJson(stat), atomic: true };
 }
 
 export const listWithData: Operation = {

@@ -22,6 +22,11 @@ for (const [url, redacted] of [
   test(`${url} is shown as ${redacted}`, () => assert.equal(redactUrl(url), redacted));
 }
 
+test("a password with a space is redacted in a message, but the text after a port is kept", () => {
+  assert.equal(redactUrlsIn("http://user:two words@host failed"), "http://***@host failed");
+  assert.equal(redactUrlsIn("http://host:8080 refused zk@REALM"), "http://host:8080 refused zk@REALM");
+});
+
 test("every URL in a message is redacted, and nothing else", () => {
   assert.equal(
     redactUrlsIn("zk@REALM? http://a:b@one and https://two/?k=v see https://docs/page#part"),

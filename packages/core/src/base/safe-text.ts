@@ -4,6 +4,8 @@
 const CONTROL = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
 
 const REDACTED = "***";
+/** A URL from its `://`. A colon without a port after it starts a password, which extends to the next `@`. */
+const URL_IN_TEXT = /:\/\/(?:[^\s/:@[]{0,100}:(?!\d{1,5}\b)[^@\n]{0,200}@)?\S*/g;
 
 /**
  * Writes control characters as `\uXXXX`, including line breaks and tabs. Use it for a value that a client has supplied and
@@ -43,8 +45,8 @@ export function redactUrl(url: string): string {
   return scheme + user + (query === -1 ? rest.slice(at + 1) : rest.slice(at + 1, query + 1) + REDACTED);
 }
 
-/** Applies {@link redactUrl} to every URL in a message. A URL ends at white space. */
+/** Applies {@link redactUrl} to every URL in a message. A URL ends at white space, except within a password. */
 export function redactUrlsIn(text: string): string {
   // Leave URLs without @ or ? unchanged, so that a link to a section of the documentation keeps its fragment.
-  return text.replace(/:\/\/\S+/g, (url) => (/[@?]/.test(url) ? redactUrl(url) : url));
+  return text.replace(URL_IN_TEXT, (url) => (/[@?]/.test(url) ? redactUrl(url) : url));
 }

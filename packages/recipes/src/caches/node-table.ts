@@ -1,5 +1,5 @@
 import type { Stat } from "@vivarium/client";
-import { parentOf } from "@vivarium/client/internal";
+import { parentOf, withJson } from "@vivarium/client/internal";
 import { type Column, GROWTH, resized } from "./columns.ts";
 
 /** A cached node, with the Stat fields that cannot change without a watch event. */
@@ -58,7 +58,7 @@ export class NodeTable<T> {
     if (row === undefined) return undefined;
     const [czxid = 0, mzxid = 0, ctime = 0, mtime = 0, version = 0] = this.#numbers.subarray(row * NUMBERS_PER_ROW);
     const ephemeralOwner = this.#owners[row] ?? 0n;
-    return { path, data: this.#data.get(row), czxid, mzxid, ctime, mtime, version, ephemeralOwner };
+    return withJson({ path, data: this.#data.get(row), czxid, mzxid, ctime, mtime, version, ephemeralOwner });
   }
 
   /** Returns the czxid of a node, or 0 if the node is not cached. */

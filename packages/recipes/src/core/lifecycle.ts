@@ -75,9 +75,15 @@ export class Lifecycle {
 
   /**
    * Starts the work and waits until `condition` holds. The work must call `notify` when that may have changed.
+   * @param refresh Called while the condition is false. If it returns a promise, the condition is checked again after that.
    * @throws The same errors as `start`.
    */
-  async until(options: WaitOptions, op: string, condition: () => boolean): Promise<void> {
+  async until(
+    options: WaitOptions,
+    op: string,
+    condition: () => boolean,
+    refresh?: (deadline: Deadline) => Promise<unknown> | undefined,
+  ): Promise<void> {
     const { zk, path } = this.#source;
     const deadline = new Deadline(zk, options, { op, path });
     let wake = (): void => undefined;
@@ -91,7 +97,12 @@ export class Lifecycle {
         // The work outlives this call, so it must not inherit its async context.
         this.#run ??= runDetached(() => this.#begin());
         if (condition()) return;
-        await deadline.wait(new Promise<void>((resolve) => (wake = resolve)));
+        await deadline.wait(
+          new Promise<void>((resolve, reject) => {
+            wake = resolve;
+            refresh?.(deadline)?.then(() => resolve(), reject);
+          }),
+        );
       }
     } finally {
       deadline.stop();

@@ -1,5 +1,5 @@
 import { NoNodeError, type Timer, type ZooKeeper } from "@vivarium/client";
-import { Deadline, REPORT_QUOTA, retry } from "@vivarium/client/internal";
+import { Deadline, REPORT_QUOTA, retry, sleepCount } from "@vivarium/client/internal";
 import type { Journal } from "./journal.ts";
 import { perClient } from "./per-client.ts";
 import { SingleFlight } from "./single-flight.ts";
@@ -9,8 +9,6 @@ const REFRESH_INTERVAL_MS = 60_000;
 /** A measurement with a longer round trip is inaccurate, so it is repeated, up to MAX_MEASUREMENTS in total. */
 const MAX_ROUND_TRIP_MS = 500;
 const MAX_MEASUREMENTS = 3;
-/** A gain of the wall clock on the monotonic clock that suggests that the machine has slept. */
-const MIN_SLEEP_MS = 100;
 /** How often a timer checks whether the measurement is outdated. The check sends no request. */
 const CHECK_INTERVAL_MS = 1000;
 
@@ -25,10 +23,7 @@ interface Measurement {
 class ClockState {
   latest: Measurement = { offsetMs: 0, atMs: Number.NEGATIVE_INFINITY, generation: -1 };
   readonly #zk: ZooKeeper;
-  #generation = 0;
-  #connects = 0;
-  /** The smallest difference between the wall clock and the monotonic clock since the last sleep. */
-  #wallLeadMs = Number.POSITIVE_INFINITY;
+  #invalidations = 0;
 
   constructor(zk: ZooKeeper) {
     this.#zk = zk;
@@ -36,22 +31,14 @@ class ClockState {
 
   /**
    * Returns a number that grows with each event that outdates a measurement. After a reconnection, the leader may be
-   * another server. While the machine sleeps, the monotonic clock stands still (nodejs/node#47724). A step of the wall
-   * clock looks like a sleep, but only costs a measurement.
+   * another server. While the machine sleeps, the monotonic clock stands still.
    */
   generation(): number {
-    const { clock } = this.#zk.environment;
-    const { connects } = this.#zk.counters;
-    const wallLeadMs = clock.wallMs() - clock.monotonicMs();
-    const hasSlept = wallLeadMs - this.#wallLeadMs > MIN_SLEEP_MS;
-    if (hasSlept || connects !== this.#connects) this.invalidate();
-    this.#wallLeadMs = hasSlept ? wallLeadMs : Math.min(wallLeadMs, this.#wallLeadMs);
-    this.#connects = connects;
-    return this.#generation;
+    return this.#invalidations + this.#zk.counters.connects + sleepCount(this.#zk);
   }
 
   invalidate(): void {
-    this.#generation++;
+    this.#invalidations++;
   }
 }
 

@@ -71,7 +71,7 @@ export class SetPartitioner {
   readonly #memberPath: string;
   /** The path of each item's lock. */
   readonly #lockPaths = new Map<string, string>();
-  readonly #held = new Set<string>();
+  readonly #locks = new Map<string, LockHandle>();
 
   /**
    * Sends no request. All members should pass the same items.
@@ -96,9 +96,9 @@ export class SetPartitioner {
     this.#memberPath = childPath(childPath(path, "members"), name);
   }
 
-  /** The items that this member currently holds. */
+  /** The items that this member currently holds, according to {@link LockHandle.isHeld}. Each read returns a new set. */
   get held(): ReadonlySet<string> {
-    return this.#held;
+    return new Set([...this.#locks].filter(([, lock]) => lock.isHeld).map(([item]) => item));
   }
 
   /**
@@ -184,13 +184,13 @@ export class SetPartitioner {
   ): Promise<void> {
     const stop = linkedAbortController([lock.signal, taskStop]);
     const { signal } = stop;
-    this.#held.add(item);
+    this.#locks.set(item, lock);
     if (!signal.aborted) {
       const isStop = (error: unknown): boolean => isCancellation(error, signal, lock.path);
       const outcome = await runner.run(`the task of ${item} failed`, () => work(item, lock, signal), isStop);
       if (outcome.type === "returned") await untilAborted(signal);
     }
-    this.#held.delete(item);
+    this.#locks.delete(item);
     stop.abort();
     await lock.releaseBriefly();
   }

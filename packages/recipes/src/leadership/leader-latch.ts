@@ -1,5 +1,5 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { bindToCaller } from "@vivarium/client/internal";
+import { bindToCaller, type Deadline } from "@vivarium/client/internal";
 import { untilAborted } from "../core/abort.ts";
 import { checkFunction } from "../core/arguments.ts";
 import { callListener, type ErrorSource } from "../core/background-errors.ts";
@@ -87,10 +87,14 @@ export class LeaderLatch implements AsyncDisposable {
    */
   async waitForLeadership(options: WaitOptions = {}): Promise<LockHandle> {
     let leadership: LockHandle | null = null;
-    await this.#lifecycle.until(options, "waitForLeadership", () => {
+    const isLeader = (): boolean => {
       leadership = this.leadership;
       return leadership !== null;
-    });
+    };
+    // After a jump of the clock, a term that has not ended counts as held again once a server responds.
+    const confirm = (deadline: Deadline): Promise<unknown> | undefined =>
+      this.#leadership?.hasEnded === false ? deadline.retry((limits) => this.#source.zk.sync("/", limits)) : undefined;
+    await this.#lifecycle.until(options, "waitForLeadership", isLeader, confirm);
     return leadership as unknown as LockHandle;
   }
 

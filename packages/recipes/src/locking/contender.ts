@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import process from "node:process";
 import type { GetDataResult } from "@vivarium/client";
-import { BULK, type Deadline, NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { BULK, type Deadline, NO_TIMEOUT, retryIgnoringNoNode, withJson } from "@vivarium/client/internal";
 import { compareSequence, type Member } from "./node-names.ts";
 import type { WaitQueue } from "./wait-queue.ts";
 
@@ -71,12 +71,12 @@ export function contenderAt<Kind extends string>(
   member: Member<Kind>,
   { data, stat }: GetDataResult,
 ): Contender<Kind> {
-  return {
+  return withJson({
     path: queue.pathOf(member),
     kind: member.kind,
     holder: data?.toString("utf8") ?? "",
     sessionId: stat.ephemeralOwner,
     token: stat.czxid,
     since: new Date(stat.ctime),
-  };
+  });
 }

@@ -1,9 +1,12 @@
 /** Checks what every kind of holder does when it loses its lock. */
+
 import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import {
   AbortError,
   type ClientOptions,
   type Clock,
+  REQUEST_CHANNEL,
   ThrottledOpError,
   text,
   type WaitOptions,
@@ -460,6 +463,60 @@ recipeTest("after a sleep, the response to an earlier request does not make a lo
   await server.expireSession(zk);
   await advance(2000);
   assert.deepEqual([lock.isHeld, lock.signal.aborted], [false, true]);
+});
+
+for (const [name, hold] of Object.entries(HOLDERS)) {
+  recipeTest(`${name} is acquired after a jump of the wall clock, without waiting for a timer`, async (context) => {
+    const { zk, jumpWall } = await setUp(context);
+    const acquiring = hold(zk, {});
+    jumpWall(60_000);
+    await (await acquiring).release();
+  });
+}
+
+recipeTest("a grant that may have waited in the socket during a sleep is confirmed first", async (context) => {
+  const { zk, jumpWall } = await setUp(context);
+  // The clock jumps with each of the first responses, so one of the jumps falls between the request and its grant.
+  for (let jumps = 1; jumps <= 5; jumps++) {
+    let remaining = jumps;
+    const onResponse = (): void => jumpWall(remaining-- > 0 ? 60_000 : 0);
+    subscribe(REQUEST_CHANNEL, onResponse);
+    const lock = await new Mutex(zk, "/lock").acquire().finally(() => unsubscribe(REQUEST_CHANNEL, onResponse));
+    assert.equal(lock.isHeld, true, `${jumps} jumps`);
+    await lock.release();
+  }
+});
+
+for (const hasExpired of [false, true]) {
+  recipeTest(
+    `waitForLeadership resolves after a sleep that ${hasExpired ? "ends" : "keeps"} the term`,
+    async (context) => {
+      const { zk, jumpWall } = await setUp(context, { renewSession: true });
+      const latch = new LeaderLatch(zk, "/lock");
+      const before = await latch.waitForLeadership();
+      jumpWall(60_000);
+      const expiring = hasExpired ? context.server.expireSession(zk) : undefined;
+      assert.equal(latch.isLeader, false);
+      const after = await context.server.advanceUntil(latch.waitForLeadership());
+      assert.deepEqual([after.isHeld, after === before], [true, !hasExpired]);
+      await expiring;
+      await latch.close();
+    },
+  );
+}
+
+recipeTest("a partitioner reports no item as held right after a sleep", async (context) => {
+  const { zk, jumpWall } = await setUp(context);
+  const partitioner = new SetPartitioner(zk, "/lock", ["a"]);
+  const controller = new AbortController();
+  const running = partitioner.run(() => undefined, controller);
+  await context.advance(1000);
+  jumpWall(60_000);
+  assert.deepEqual([...partitioner.held], []);
+  await context.advance(2);
+  assert.deepEqual([...partitioner.held], ["a"]);
+  controller.abort();
+  await context.server.advanceUntil(running);
 });
 
 recipeTest("a jump of the wall clock does not make a multi-lock give up the locks that it has", async (context) => {

@@ -154,15 +154,6 @@ class HeldNode {
     return isCertain(zk, this.ownNode) && this.lost === undefined;
   }
 
-  /** Whether the node would be lost if a jump of the wall clock since the last response was a sleep of the machine. */
-  get mayHaveOverslept(): boolean {
-    const { zk } = this.queue;
-    const sleepMs = unconfirmedSleepMs(zk);
-    return (
-      sleepMs > 0 && sleepMs >= Math.min(lockRemainingMs(zk), zk.sessionRemainingMs - MARGIN * zk.sessionTimeoutMs)
-    );
-  }
-
   #onSession(event: SessionEvent): void {
     const { zk } = this.queue;
     const nowMs = zk.environment.clock.monotonicMs();
@@ -316,6 +307,12 @@ function isCertain({ state, session, sessionRemainingMs }: ZooKeeper, { sessionI
   return (state === "connected" || state === "suspended") && session.id === sessionId && sessionRemainingMs > 0;
 }
 
+/** Whether a lock would be lost if a jump of the wall clock since the last response was a sleep of the machine. */
+function mayHaveOverslept(zk: ZooKeeper): boolean {
+  const sleepMs = unconfirmedSleepMs(zk);
+  return sleepMs > 0 && sleepMs >= Math.min(lockRemainingMs(zk), zk.sessionRemainingMs - MARGIN * zk.sessionTimeoutMs);
+}
+
 /**
  * A held lock, semaphore lease or leadership.
  *
@@ -345,7 +342,7 @@ export class LockHandle implements AsyncDisposable {
 
   /** Creates a handle, or returns null if the node's session may no longer be the client's current one. @internal */
   static take(queue: WaitQueue, ownNode: OwnNode, options: HoldOptions): LockHandle | null {
-    if (queue.zk.state !== "connected" || !isCertain(queue.zk, ownNode)) return null;
+    if (queue.zk.state !== "connected" || !isCertain(queue.zk, ownNode) || mayHaveOverslept(queue.zk)) return null;
     if (!options.keepsLostNode && lockRemainingMs(queue.zk) <= 0) return null;
     return new LockHandle(new HeldNode(queue, ownNode, options));
   }
@@ -391,7 +388,7 @@ export class LockHandle implements AsyncDisposable {
    * has survived, it then becomes true again, and `signal` is not aborted.
    */
   get isHeld(): boolean {
-    return !this.hasEnded && !this.#node.mayHaveOverslept;
+    return !this.hasEnded && !mayHaveOverslept(this.#node.queue.zk);
   }
 
   /** Whether the handle is lost or released. Unlike `isHeld`, this never changes back. @internal */

@@ -1,5 +1,12 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { type Deadline, NO_TIMEOUT, type OptionNames, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
+import {
+  type Deadline,
+  NO_TIMEOUT,
+  type OptionNames,
+  WAIT_OPTIONS,
+  withDeadline,
+  withJson,
+} from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { mapKeyOf } from "../core/hash.ts";
 import { pagesOfNames } from "../core/pages-of-names.ts";
@@ -189,7 +196,7 @@ function participantsOf(locks: readonly InspectedLock[]): Iterable<Participant> 
       const { sessionId, holder } = contender;
       // A persistent node has no session that could wait.
       if (sessionId === 0n) continue;
-      participantOf(contender).waits.push({ waiter: { sessionId, holder, waitsFor: lock.path }, holders });
+      participantOf(contender).waits.push({ waiter: withJson({ sessionId, holder, waitsFor: lock.path }), holders });
     }
   }
   return participants.values();

@@ -22,6 +22,7 @@ import {
   parentOf,
   pathProblem,
   SEND_ONCE,
+  withJson,
 } from "@vivarium/client/internal";
 import { checkAcl, checkCodec, describeValue } from "../core/arguments.ts";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
@@ -380,8 +381,8 @@ function applyWrite(node: GetDataResult | null, write: Write): GetDataResult | n
   if (write.type === "delete") return null;
   const { data } = write;
   const dataLength = data?.length ?? 0;
-  if (write.type !== "set") return { data, stat: { ...UNCOMMITTED_STAT, dataLength } };
-  return node === null ? null : { data, stat: { ...node.stat, version: node.stat.version + 1, dataLength } };
+  if (write.type !== "set") return { data, stat: withJson({ ...UNCOMMITTED_STAT, dataLength }) };
+  return node === null ? null : { data, stat: withJson({ ...node.stat, version: node.stat.version + 1, dataLength }) };
 }
 
 function copyOf(data: Data): Buffer | null {
