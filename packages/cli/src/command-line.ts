@@ -1,7 +1,7 @@
 // Connects commander to the command handlers. The commands and their options are declared in definitions/.
 
 import type { Writable } from "node:stream";
-import { UsageError } from "@vivarium/core/base";
+import { redactUrl, UsageError } from "@vivarium/core/base";
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import { ExitCode } from "./exit-code.ts";
 import type { Terminal } from "./terminal.ts";
@@ -155,6 +155,7 @@ function usageMessage(command: Command, text: string): string {
   }
   return text
     .replace(/^error: /, "")
+    .replace(/^(unknown command ')([^@]*@.*)'/s, (_, start, name) => `${start}${redactUrl(name)}'`)
     .replace(/^(unknown option '(?:--[^=']*(?=[='])|-[^-])).*'/s, "$1'")
     .replace("\n(Did you mean", " (Did you mean");
 }

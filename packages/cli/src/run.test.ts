@@ -53,6 +53,10 @@ test("the first argument selects the command", async () => {
     [["--version"], 0, "printed", /^1\.2\.3\n$/],
     [["sevrer"], 2, "errors", /^vivarium: unknown command 'sevrer' \(Did you mean server\?\)\n$/],
     [["frobnicate"], 2, "errors", /^vivarium: unknown command 'frobnicate'\n$/],
+    [["ls", "/"], 2, "errors", /^vivarium: unknown command 'ls'\. .* vivarium shell ls \.\.\.\n$/],
+    [["get", "/a"], 2, "errors", /vivarium shell get/],
+    [["console"], 2, "errors", /vivarium ensemble.* vivarium gateway/],
+    [["user:two words@host"], 2, "errors", /^vivarium: unknown command '\*\*\*@host'\n$/],
     [["server", "--help"], 0, "printed", /--data-dir <dir>/],
     [["server", "--help-settings"], 0, "printed", /snapCount {2}\(integer; default 100000\)/],
   ];

@@ -5,6 +5,7 @@ import { type Invocation, parseCommandLine } from "./command-line.ts";
 import type { StartServer } from "./commands/server/server-command.ts";
 import { createProgram } from "./definitions/program.ts";
 import { ExitCode } from "./exit-code.ts";
+import { adviceForGuess } from "./guessed-commands.ts";
 import { systemErrorMessage } from "./system-error-message.ts";
 import { guardedTerminal, type Terminal } from "./terminal.ts";
 
@@ -41,7 +42,15 @@ export async function run(options: RunOptions): Promise<number> {
 
   const workloads = name === "bench" ? (await import("./load-generator/index.ts")).workloads : [];
   const guarded = guardedTerminal(options.terminal);
-  const parsed = parseCommandLine(createProgram({ ...options, workloads }), args, guarded);
+  const program = createProgram({ ...options, workloads });
+  const isUnknown =
+    /^\w/.test(name) && !program.commands.some((known) => [known.name(), ...known.aliases()].includes(name));
+  const advice = isUnknown ? await adviceForGuess(name) : undefined;
+  if (advice !== undefined) {
+    guarded.printError(`vivarium: unknown command '${name}'. ${advice}\n`);
+    return ExitCode.invalidInvocation;
+  }
+  const parsed = parseCommandLine(program, args, guarded);
   if (typeof parsed === "number") return parsed;
 
   if (!javaScriptRuntime.isNode && NODE_ONLY_COMMANDS.has(name)) {

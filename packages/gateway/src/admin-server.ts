@@ -1,3 +1,4 @@
+import { redactUrl } from "@vivarium/core/base";
 import type { CallerOrigin, PeerCertificate } from "@vivarium/core/runtime";
 import { type Identity, identityOf } from "./accounts.ts";
 import { Problem } from "./problem.ts";
@@ -99,7 +100,10 @@ async function runOverHttp(
     headers: { authorization: `${identity.scheme} ${identity.auth}` },
     signal: AbortSignal.timeout(TIMEOUT_MS),
   }).catch((error: Error) => {
-    throw new Problem(502, `The admin server ${url} is unreachable: ${error.message}.`);
+    throw new Problem(
+      502,
+      `The admin server ${redactUrl(url)} is unreachable: ${error.message.replaceAll(url, redactUrl(url))}.`,
+    );
   });
   const data = await response.json().catch(() => ({ error: `status ${response.status}, and the body is not JSON` }));
   return { status: response.status, data: data as Record<string, unknown> };

@@ -1,8 +1,9 @@
 import { AdminClient, BackupError } from "@vivarium/server/internal/backup";
 import { pathText } from "@vivarium/server/internal/data-files";
-import { type CommandLine, type Invocation, UsageError } from "../command-line.ts";
+import type { CommandLine, Invocation } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
 import { tableText } from "../table.ts";
+import { readAdminUrl } from "./admin-url.ts";
 import { readAdminTls, readAuth } from "./client-options.ts";
 
 /** These options are forwarded as query parameters, and the server validates them. */
@@ -35,9 +36,7 @@ export async function topCommand({ line, terminal }: Invocation): Promise<ExitCo
 }
 
 function readPlan(line: CommandLine) {
-  const [url = ""] = line.operands;
-  if (!/^https?:/.test(url) || !URL.canParse(url))
-    throw new UsageError("expected the URL of an admin server, such as http://zk1:8080.");
+  const url = readAdminUrl(line.operands[0] ?? "");
   const parameters = PARAMETERS.flatMap((name) => line.values(name).map((value) => [name, value]));
   const auth = readAuth(line.value("auth-file"));
   const server = new AdminClient(url, auth === undefined ? null : `digest ${auth}`, { tls: readAdminTls(line) });

@@ -14,7 +14,7 @@ import {
 } from "@vivarium/server/internal/backup";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { DIGEST_ALARM_FILE, listLogs, readClusterId, writeLastBackup } from "@vivarium/server/internal/storage";
-import { UsageError } from "../../command-line.ts";
+import { readAdminUrl } from "../admin-url.ts";
 import { serverPidFor } from "../service/server-process.ts";
 import { type DataLocation, readConfig } from "./locations.ts";
 import { serverOf } from "./server-status.ts";
@@ -45,11 +45,8 @@ async function remoteSource(
   from: string,
   { auth, onNotice, ...options }: Omit<SourceOptions, "clientTls">,
 ): Promise<BackupSource> {
-  const servers = from.split(",").map((url) => {
-    if (!/^https?:\/\//.test(url) || !URL.canParse(url))
-      throw new UsageError(`"${redactUrl(url)}": expected the URL of an admin server, such as http://zk1:8080.`);
-    return new AdminClient(url, auth === undefined ? null : `digest ${auth}`, options);
-  });
+  const urls = from.split(",").map(readAdminUrl);
+  const servers = urls.map((url) => new AdminClient(url, auth === undefined ? null : `digest ${auth}`, options));
   const usable = servers.length === 1 ? servers : await usableMembers(servers, onNotice);
   return {
     candidates: usable.map((server) => () => liveOrigin(server)),
@@ -98,8 +95,9 @@ async function localSource(from: string, clientTls: SourceOptions["clientTls"]):
   const location: DataLocation = config ?? { dataDir: from, dataLogDir: from };
   const origin = originOf(new NodeDisk(), location);
   if ((await stat(origin.snapshots).catch(() => null)) === null) {
+    // The argument may be a URL with a password, but without its scheme.
     throw new BackupError(
-      `${from} is not a data directory: ${origin.snapshots} does not exist`,
+      `${redactUrl(from)} is not a data directory: ${redactUrl(origin.snapshots)} does not exist`,
       "Pass a data directory, a zoo.cfg, or an admin server URL such as http://zk1:8080.",
     );
   }

@@ -1,6 +1,6 @@
 import { readdir, stat } from "node:fs/promises";
 import { type ClientOptions, fourLetterWord } from "@vivarium/client";
-import { parseConnectString } from "@vivarium/client/internal";
+import { parseConnectString, redactConnectString } from "@vivarium/client/internal";
 import { formatHostAndPort, type HostAndPort } from "@vivarium/core/protocol";
 import { isWildcardAddress, NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
@@ -171,7 +171,9 @@ function hostsOf(location: string): string {
   try {
     parseConnectString(location);
   } catch (error) {
-    throw new UsageError(`${location} is not a file, a directory or a list of servers: ${(error as Error).message}.`);
+    throw new UsageError(
+      `${redactConnectString(location)} is not a file, a directory or a list of servers: ${(error as Error).message}.`,
+    );
   }
   if (!/^[^/]*:\d+/.test(location))
     throw new UsageError(`${location} does not exist. To check a server, pass host:port.`);

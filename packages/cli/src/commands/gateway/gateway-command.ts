@@ -5,6 +5,7 @@ import { formatProblem, parseConfig } from "@vivarium/server/internal/config";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { surviveSignals } from "../../server-signals.ts";
+import { readAdminUrl } from "../admin-url.ts";
 import { readConnectString, readIdentity } from "../client-options.ts";
 import { readSettings } from "../server/server-command.ts";
 import { describeFailure } from "../server/start-failure.ts";
@@ -61,7 +62,7 @@ async function readPlan(line: CommandLine) {
   return {
     connectString: readConnectString(line),
     client: await readIdentity(line),
-    admin: line.value("admin")?.replace(/\/$/, ""),
+    admin: line.values("admin").map(readAdminUrl).at(-1)?.replace(/\/$/, ""),
     overrides: [...readSettings(line.values("set")), ...shorthandOverrides],
   };
 }

@@ -8,7 +8,7 @@ import {
   viewEnsemble,
   ZooKeeper,
 } from "@vivarium/client";
-import { parseConnectString, viewMembers } from "@vivarium/client/internal";
+import { hostProblem, parseConnectString, viewMembers } from "@vivarium/client/internal";
 import { parseNonNegativeInteger, parseServerLine, Role, zxidHex } from "@vivarium/core/protocol";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
@@ -208,6 +208,10 @@ function readServer(text: string, isObserver: boolean): Extract<ChangeRequest, {
   if (id === undefined) throw new UsageError(`expected ID=ADDRESS, but got "${text}". ${QUOTING_ADVICE}`);
   const member = parseServerLine(Number(id), server);
   if ("problem" in member) throw new UsageError(`"${server}": ${member.problem}. ${QUOTING_ADVICE}`);
+  for (const { host } of member.addresses) {
+    const problem = hostProblem(host);
+    if (problem !== undefined) throw new UsageError(`${problem}.`);
+  }
   return isObserver ? { ...member, role: Role.observer } : member;
 }
 

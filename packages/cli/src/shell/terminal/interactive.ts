@@ -16,9 +16,9 @@ import { LineEditor } from "./line-editor.ts";
 
 export type InteractiveOptions = RunShellOptions & { readonly invocation: Invocation };
 
-/** Matches a password in a zk-shell ACL or in the URL of another ensemble. */
+/** Matches a password in a zk-shell ACL or in the address of another ensemble. */
 // regex-exception: the operator types the line.
-const PASSWORD = /username_password:|zks?:\/\/\S*@/;
+const PASSWORD = /username_password:|(?:zks?:\/\/|\bconnect\s).*@/;
 
 /**
  * Runs the interactive shell. Its prompt shows the servers, the connection state and the current node.

@@ -1,5 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { type ClientOptions, connect, NoAuthError } from "@vivarium/client";
+import { parseConnectString } from "@vivarium/client/internal";
+import { redactUrl } from "@vivarium/core/base";
 import { pathProblem } from "@vivarium/core/protocol";
 import {
   absolutePath,
@@ -82,8 +84,14 @@ export async function openLocation(arg: string, shell: Shell): Promise<Location>
   if (scheme === "json")
     return treeFile(rest.slice(0, slash).replaceAll("!", "/"), slash < rest.length ? root : undefined);
   if (scheme !== "zk" && scheme !== "zks")
-    throw new ShellUsageError(`Unsupported scheme in ${arg}: expected zk://, zks:// (TLS), json:// or file://.`);
+    throw new ShellUsageError(
+      `Unsupported scheme in ${redactUrl(arg)}: expected zk://, zks:// (TLS), json:// or file://.`,
+    );
   const [, authScheme, auth = "", hosts = ""] = /^(?:(\w+):(.*)@)?(.*)/s.exec(rest.slice(0, slash)) ?? [];
+  // A slash in a password ends the authority early, and the client's error would quote the start of the password.
+  if (root.includes("@") && !isHostList(hosts)) {
+    throw new ShellUsageError(`Invalid servers in ${redactUrl(arg)}. A password in a URL cannot contain a slash.`);
+  }
   // Never send the shell's passwords or tokens to another ensemble. Presenting the client certificate reveals no
   // secret.
   const { auth: _, sasl: __, tls = {}, ...publicOptions } = shell.connection.client;
@@ -98,6 +106,14 @@ export async function openLocation(arg: string, shell: Shell): Promise<Location>
     signal: shell.signal,
   });
   return { ...nodeLocation({ zk, hosts, root }, shell), name: `${scheme}://${hosts}${root}`, close: () => zk.close() };
+}
+
+function isHostList(hosts: string): boolean {
+  try {
+    return parseConnectString(hosts).hosts.length > 0;
+  } catch {
+    return false;
+  }
 }
 
 /** Parses the credentials of zk://digest:user:password@host (as in zk-shell) or zk://sasl:user:password@host. */
