@@ -331,6 +331,26 @@ test("a view reads a few megabytes of large dead letters, and lists the others, 
   assert.equal((await queue.take()).value, large);
 });
 
+test("a view shows the cause and the stack of a dead letter, within limits", async (t) => {
+  const fixture = await startGateway(t);
+  const letter = (fields: object) => `${JSON.stringify({ rank: 0, attempts: 1, error: "e", ...fields })}\n`;
+  await fixture.server.seed({
+    [PLAIN_ENTRY]: "",
+    "/q-dead/dead-0000000000": letter({ cause: "refused", stack: "at job" }),
+    "/q-dead/dead-0000000001": letter({}),
+    "/q-dead/dead-0000000002": letter({ cause: [], stack: "x".repeat(10_000) }),
+  });
+  const { dead } = await viewOf(fixture, "/q");
+  assert.deepEqual(
+    dead.items.map(({ error, cause, stack }) => [error, cause, stack]),
+    [
+      ["e", "refused", "at job"],
+      ["e", undefined, undefined],
+      ["e", undefined, "x".repeat(2000)],
+    ],
+  );
+});
+
 test("a view parses neither a long header nor a large instance", async (t) => {
   const fixture = await startGateway(t);
   const instance = (id: string, payload: unknown) => JSON.stringify({ name: "api", id, port: 1, payload });

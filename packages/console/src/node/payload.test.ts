@@ -58,3 +58,9 @@ test("the readable text has no envelope, and includes the id and error of a dead
   ];
   for (const [data, text] of cases) assert.equal(readableText(encodeData(data)), text);
 });
+
+test("the failure of a dead letter includes its cause and stack", async () => {
+  const data = Buffer.from('{"rank":0,"attempts":5,"error":"failed","cause":"refused","stack":"at job"}\nhi');
+  const failure = (await unwrapPayload(data)).envelopes[0]?.failure;
+  assert.deepEqual([failure?.cause, failure?.stack], ["refused", "at job"]);
+});

@@ -11,6 +11,8 @@ export interface Failure {
   readonly id: string | undefined;
   readonly attempts: number;
   readonly error: string;
+  readonly cause?: string;
+  readonly stack?: string;
 }
 
 interface Envelope {
@@ -65,11 +67,12 @@ function openDeadLetter(data: Uint8Array): Envelope | undefined {
 /** Parses the header of a dead letter. Other JSON is rejected, because the console would hide its fields. */
 function parseFailure(header: string): Failure | undefined {
   try {
-    const { rank, id, attempts, error, prefix, ...others } = JSON.parse(header);
+    const { rank, id, attempts, error, cause, stack, prefix, ...others } = JSON.parse(header);
     const hasTypes =
       [rank, attempts].every(Number.isInteger) &&
-      [id ?? "", prefix ?? "", error].every((text) => typeof text === "string");
-    return hasTypes && Object.keys(others).length === 0 ? { id, attempts, error } : undefined;
+      [id ?? "", prefix ?? "", error, cause ?? "", stack ?? ""].every((text) => typeof text === "string");
+    if (!hasTypes || Object.keys(others).length > 0) return undefined;
+    return { id, attempts, error, ...(cause && { cause }), ...(stack && { stack }) };
   } catch {
     return undefined;
   }

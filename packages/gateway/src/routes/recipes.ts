@@ -78,6 +78,8 @@ const Recipe = z.discriminatedUnion("type", [
     running: itemsOf({ consumer: z.object(summaryShape).nullable() }),
     dead: itemsOf({
       error: z.string().nullable().describe("Null, and failures is 0, if the node is unreadable, omitted or invalid."),
+      cause: z.string().optional().describe("The causes of the error, one per line, nearest first. Up to 1500 bytes."),
+      stack: z.string().optional().describe("The stack trace of the error. Up to 2000 bytes."),
     }),
   }),
 ]);

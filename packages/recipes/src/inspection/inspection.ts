@@ -9,7 +9,7 @@ export interface InspectionOptions {
   readonly zk: ZooKeeper;
   /** The most nodes in each list of a view. The counts cover all nodes. */
   readonly limit: number;
-  /** Called with the estimated memory of each page of names. An error that it throws ends the inspection. */
+  /** Called with the estimated memory of each page of names, and of long texts. An error that it throws ends the inspection. */
   reserveMemory(bytes: number): void;
 }
 

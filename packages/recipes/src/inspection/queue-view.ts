@@ -4,6 +4,7 @@ import { compareSequence } from "../locking/index.ts";
 import { isDeadLetterName, parseDeadLetter } from "../queues/dead-letters.ts";
 import { unwrap } from "../queues/entry-body.ts";
 import { type Entry, inOrder, parseAnyEntry } from "../queues/entry-names.ts";
+import type { FailureDetails } from "../queues/failure-description.ts";
 import { isShardName } from "../queues/layouts.ts";
 import { queueNodesOf } from "../queues/queue-options.ts";
 import {
@@ -43,7 +44,7 @@ export interface QueueView {
   /** `total` is also null if the queue has no locks at the default path. Any running items then count as waiting. */
   readonly running: Items<ItemSummary & { readonly consumer: NodeSummary | null }>;
   /** `error` is null if the node is unreadable, omitted or not a valid dead letter. */
-  readonly dead: Items<ItemSummary & { readonly error: string | null }>;
+  readonly dead: Items<ItemSummary & FailureDetails & { readonly error: string | null }>;
 }
 
 /** Where the nodes of a queue are. */
@@ -59,6 +60,8 @@ export const SAMPLE_SIZE = 16;
 /** Each shard costs requests. Of a queue with more, only the oldest are listed, and the counts are unknown. */
 const MAX_SHARDS = 1000;
 const MAX_ID_LENGTH = 64;
+/** A character of a cause or stack takes up to two bytes in its string, again in the JSON text, and then in the response. */
+const DETAIL_BYTES_PER_CHARACTER = 6;
 
 /** Returns the layout of the queue at this path, or null if there is no evidence of one. */
 export async function queueAt(zk: ZooKeeper, path: string): Promise<QueueLayout | null> {
@@ -212,8 +215,10 @@ async function deadLettersAt(inspection: Inspection, parent: string): Promise<Qu
   const items = await describeFirst(inspection, parent, first, (node) => {
     const letter = parseDeadLetter(node.data ?? null);
     if (letter === undefined) return { ...summaryOf(node), id: null, failures: 0, error: null };
-    const { id, attempts, error } = letter.header;
-    return { ...summaryOf(node, valueIn(letter.body, node.path)), id: shortId(id), failures: attempts, error };
+    const { rank: _rank, prefix: _prefix, id, attempts, ...description } = letter.header;
+    const { cause = "", stack = "" } = description;
+    inspection.reserveMemory(DETAIL_BYTES_PER_CHARACTER * (cause.length + stack.length));
+    return { ...summaryOf(node, valueIn(letter.body, node.path)), id: shortId(id), failures: attempts, ...description };
   });
   return { total: isListable ? names.total : null, items };
 }

@@ -1,6 +1,7 @@
 import {
   AbortError,
   type ACL,
+  BadArgumentsError,
   BadVersionError,
   ConnectionLossError,
   CreateMode,
@@ -27,9 +28,10 @@ import { NotHeldError, nullIfMissing, RecipeError } from "../core/errors.ts";
 import { aclOption, createParent, MAX_PARENT_CREATIONS, type ParentOptions, withParent } from "../core/parents.ts";
 import { withIndex } from "../core/transaction-prefix.ts";
 import { LockHandle } from "../locking/index.ts";
-import { createDeadLetter, describeFailure } from "./dead-letters.ts";
+import { createDeadLetter } from "./dead-letters.ts";
 import type { Entry } from "./entry-names.ts";
 import { aclForMove, type EntryStore, readNode } from "./entry-store.ts";
+import { describeFailure, type FailureDescription } from "./failure-description.ts";
 
 /** The data version of the locks of this library. Curator and kazoo leave theirs at 0. */
 const LOCK_VERSION = 1;
@@ -68,6 +70,10 @@ export const isOwnershipName = (name: string): boolean => /\d{9}\.[0-9a-f]{16}$/
 
 const isChanged = (error: unknown): error is RequestError =>
   error instanceof NoNodeError || error instanceof BadVersionError;
+
+/** Whether a smaller write may succeed. The client refuses a request above `maxRequestBytes` with BadArgumentsError. */
+const isRefusedForSize = (error: unknown): boolean =>
+  (error instanceof QuotaExceededError || error instanceof BadArgumentsError) && !error.mayHaveHappened;
 
 /**
  * One acquisition of a queue entry.
@@ -299,18 +305,26 @@ export class Claim<T> {
     });
   }
 
-  moveToDeadLetters(cause: unknown, attempts: number, deadline: Deadline): Promise<void> {
+  moveToDeadLetters(failure: unknown, attempts: number, deadline: Deadline): Promise<void> {
     const { store, entry, body } = this.nodes;
-    const { settings } = store;
-    const { zk, deadLetterPath } = settings;
-    const error = describeFailure(cause);
-    return this.#move(deadline, async (acl) =>
-      withParent(zk, deadLetterPath, await store.sharedParentOptions(deadLetterPath, deadline), () =>
-        this.#commit(deadline, (tx) =>
-          createDeadLetter(tx, deadLetterPath, { entry, names: store.settings.names, body, acl, attempts, error }),
-        ),
-      ),
-    );
+    const { zk, names, deadLetterPath } = store.settings;
+    const fullDescription = describeFailure(failure);
+    return this.#move(deadline, async (acl) => {
+      const parentOptions = await store.sharedParentOptions(deadLetterPath, deadline);
+      const write = (description: FailureDescription): Promise<void> =>
+        withParent(zk, deadLetterPath, parentOptions, () =>
+          this.#commit(deadline, (tx) =>
+            createDeadLetter(tx, deadLetterPath, { entry, names, body, acl, attempts, description }),
+          ),
+        );
+      try {
+        await write(fullDescription);
+      } catch (error) {
+        if (!isRefusedForSize(error)) throw error;
+        // The cause and the stack must not keep an entry in the queue.
+        await write({ error: fullDescription.error });
+      }
+    });
   }
 
   #move(deadline: Deadline, write: (acl: ACL[] | undefined) => Promise<void>): Promise<void> {

@@ -51,3 +51,37 @@ recipeTest("an entry with a very long id becomes a valid dead letter without it"
   const [letter] = await server.advanceUntil(queue.deadLetters());
   assert.deepEqual([letter?.value, letter?.id], ["value", undefined]);
 });
+
+recipeTest("a dead letter keeps the cause and the stack of its error", async ({ server, zk }) => {
+  const queue = fifo(zk);
+  await queue.put("value");
+  const error = new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED") });
+  error.stack = "TypeError: fetch failed\n    at job";
+  await server.advanceUntil((await queue.take()).fail(error));
+  const [letter] = await queue.deadLetters();
+  assert.deepEqual(
+    [letter?.error, letter?.cause, letter?.stack],
+    ["TypeError: fetch failed", "Error: connect ECONNREFUSED", error.stack],
+  );
+});
+
+for (const [title, valueBytes, maxRequestBytes, hasDetails] of [
+  ["the largest item keeps the longest details", 999_990, 1_048_575, true],
+  ["an item near the request size limit omits the details", 85_000, 100_000, false],
+] as const) {
+  recipeTest(`the dead letter of ${title}`, async ({ server, connect }) => {
+    const zk = await connect({ maxRequestBytes });
+    const queue = fifo(zk);
+    const value = "x".repeat(valueBytes);
+    const id = "€".repeat(hasDetails ? 1000 : 500);
+    await zk.create(`/q/queue-|${id}|0000000000`, wrap(value), { makeParents: true });
+    const long = "\0".repeat(10_000);
+    const error = Object.assign(new Error(long, { cause: new Error(long) }), { stack: "€".repeat(10_000) });
+    await server.advanceUntil((await queue.take()).fail(error));
+    const [letter = assert.fail()] = await queue.deadLetters();
+    assert.deepEqual(
+      [letter.value, letter.id, "cause" in letter, "stack" in letter],
+      [value, id, hasDetails, hasDetails],
+    );
+  });
+}

@@ -5,8 +5,9 @@
  * ```text
  * /queues/mail-dead/dead-0000000003    {"rank":0,"id":"order-17","attempts":5,"error":"…","prefix":"queue-|order-17|"}\n…
  * ```
+ *
+ * Readers ignore the fields that they do not know. `cause` and `stack` are optional.
  */
-import { inspect } from "node:util";
 import { type ACL, CodecError, CreateMode, NoNodeError, type Transaction, type WaitOptions } from "@vivarium/client";
 import { BULK, type Deadline, pathProblem } from "@vivarium/client/internal";
 import { bytesOf } from "../core/codec.ts";
@@ -14,6 +15,7 @@ import { nullIfMissing } from "../core/errors.ts";
 import { aclOption, checkChroot } from "../core/parents.ts";
 import { type EntryLabel, type EntryNames, parseEntry } from "./entry-names.ts";
 import { readNode } from "./entry-store.ts";
+import { type FailureDescription, limitDetails, MAX_ERROR_LENGTH } from "./failure-description.ts";
 import { checkValue, type QueueSettings } from "./queue-options.ts";
 
 /** An item that was removed from its queue because it failed `maxAttempts` times or could not be decoded. */
@@ -30,6 +32,16 @@ export interface DeadLetter<T> {
   readonly attempts: number;
   /** The name and message of the last error, cut to 1000 characters. */
   readonly error: string;
+  /**
+   * The error's `cause` chain and the members of any `AggregateError`, nearest first: one line each, up to 10 lines and
+   * 1500 bytes. It is absent if the error has no cause.
+   */
+  readonly cause?: string;
+  /**
+   * The error's stack trace, cut to 2000 bytes. It and `cause` are absent if a quota or the request size limit left no
+   * space for them.
+   */
+  readonly stack?: string;
   /** When the item became a dead letter, on the leader's clock. */
   readonly failedAt: Date;
 }
@@ -42,9 +54,8 @@ export interface DeadLetterOptions extends WaitOptions {
   after?: string | undefined;
 }
 
-interface Header extends EntryLabel {
+interface Header extends Pick<EntryLabel, "rank" | "id">, FailureDescription {
   readonly attempts: number;
-  readonly error: string;
   /** The start of the entry's name, which tells a tool the kind of queue. */
   readonly prefix?: string | undefined;
 }
@@ -61,14 +72,12 @@ interface Failure {
   readonly body: Buffer | null;
   readonly acl: ACL[] | undefined;
   readonly attempts: number;
-  /** A result of {@link describeFailure}. */
-  readonly error: string;
+  readonly description: FailureDescription;
 }
 
-const MAX_ERROR_LENGTH = 1000;
 /** Curator does not limit ids. A dead letter drops an id that is longer. */
 const MAX_ID_LENGTH = 1000;
-/** It holds the longest error and, twice, the longest id, with every character escaped. */
+/** It holds the longest description and, twice, the longest id. Earlier releases reject a longer header. */
 const MAX_HEADER_BYTES = 20_000;
 
 const isInteger = (value: unknown): value is number => Number.isSafeInteger(value);
@@ -85,19 +94,14 @@ export function checkDeadLetterName(what: string, name: unknown): void {
   checkValue(what, name, isValid, 'the name of a dead letter, such as "dead-0000000003"');
 }
 
-/** Returns the text that a dead letter stores for an error. */
-export function describeFailure(error: unknown): string {
-  return (error instanceof Error ? `${error.name}: ${error.message}` : inspect(error)).slice(0, MAX_ERROR_LENGTH);
-}
-
 /** Adds the creation of a dead letter to a transaction. */
 export function createDeadLetter(tx: Transaction, parent: string, failure: Failure): void {
-  const { entry, names, body, acl, attempts, error } = failure;
+  const { entry, names, body, acl, attempts, description } = failure;
   const label = { rank: entry.rank, id: isId(entry.id) ? entry.id : undefined };
   const header: Header = {
     ...label,
     attempts: Math.min(attempts, Number.MAX_SAFE_INTEGER),
-    error,
+    ...description,
     prefix: names.prefix(label),
   };
   const data = Buffer.concat([Buffer.from(`${JSON.stringify(header)}\n`), bytesOf(body)]);
@@ -134,7 +138,7 @@ export function parseDeadLetter(nodeData: Buffer | null): { header: Header; body
   } catch {
     return undefined;
   }
-  const { rank, id, attempts, error, prefix } = fields ?? {};
+  const { rank, id, attempts, error, cause, stack, prefix } = fields ?? {};
   const isValid =
     isInteger(rank) &&
     isInteger(attempts) &&
@@ -143,7 +147,9 @@ export function parseDeadLetter(nodeData: Buffer | null): { header: Header; body
     error.length <= MAX_ERROR_LENGTH &&
     (id === undefined || isId(id)) &&
     (prefix === undefined || typeof prefix === "string");
-  return isValid ? { header: { rank, id, attempts, error, prefix }, body: data.subarray(headerEnd + 1) } : undefined;
+  if (!isValid) return undefined;
+  const header = { rank, id, attempts, error, ...limitDetails(cause, stack), prefix };
+  return { header, body: data.subarray(headerEnd + 1) };
 }
 
 /**
@@ -179,8 +185,8 @@ export async function listDeadLetters<T>(
     const { header, body, createdMs } = stored;
     // An undecodable value is one of the reasons for a dead letter, and `error` describes it.
     const value = await deadline.wait(settings.decode(body, path).catch(() => undefined));
-    const { id, attempts, error } = header;
-    letters.push({ name, value, data: body, id, attempts, error, failedAt: new Date(createdMs) });
+    const { rank: _rank, prefix: _prefix, id, ...failure } = header;
+    letters.push({ name, value, data: body, id, ...failure, failedAt: new Date(createdMs) });
   }
   return letters;
 }
