@@ -49,7 +49,7 @@ const OPTIONS: OptionNames<AtomicValueOptions<unknown>> = { codec: true, initial
 /** The maximum backoff. It is short, because a conflict means that another client made progress. */
 const MAX_BACKOFF_MS = 50;
 
-/** A value that was encoded at the time of the call. It is decoded only if a later change in its batch needs it. */
+/** The stored value, or one that was encoded at the time of the call. It is decoded only if a change needs it. */
 class EncodedValue {
   readonly data: Data;
 
@@ -225,9 +225,8 @@ export class AtomicValue<T> {
       tx.reserveMarker(this.#journal);
       // Reusing the last written value would save this read, but leave other writers no time to commit.
       const node = await tx.get(path);
-      const current = await deadline.wait(this.#decode(node));
       const batch = [...this.#pending];
-      const { settlements, data } = await deadline.wait(this.#applyChanges(batch, current));
+      const { settlements, data } = await deadline.wait(this.#applyChanges(batch, node));
       if (data !== undefined && node === null) tx.create(path, data);
       // Unchanged data is not written, so that watchers are not woken needlessly.
       else if (data !== undefined && !bytesOf(data).equals(bytesOf(node?.data))) tx.set(path, data);
@@ -257,14 +256,16 @@ export class AtomicValue<T> {
   }
 
   /**
-   * Applies the changes in order, skipping those that throw.
+   * Applies the changes in order, skipping those that throw. Data is decoded only for a change that needs it, so that
+   * `set` can replace invalid data.
    * @returns A function that settles each update, and the data to write, which is undefined if no change succeeded.
    */
   async #applyChanges(
     batch: readonly PendingUpdate<T>[],
-    before: T,
+    node: Pick<GetDataResult, "data"> | null,
   ): Promise<{ settlements: (() => void)[]; data?: Data }> {
-    let value: T | EncodedValue = before;
+    let value: T | EncodedValue = new EncodedValue(node?.data ?? null);
+    let decoding: Promise<T> | undefined;
     let data: Data | undefined;
     const settlements: (() => void)[] = [];
     for (const { change, context, resolve, reject } of batch) {
@@ -272,7 +273,11 @@ export class AtomicValue<T> {
         let next: T | EncodedValue;
         if (change instanceof EncodedValue) next = change;
         else {
-          const current: T = value instanceof EncodedValue ? await this.#decode({ data: bytesOf(value.data) }) : value;
+          if (value instanceof EncodedValue) {
+            decoding ??= this.#decode({ data: bytesOf(value.data) });
+            value = await decoding;
+          }
+          const current = value as T;
           next = context.run(() => change(current));
         }
         if (next instanceof Promise) {
@@ -282,6 +287,7 @@ export class AtomicValue<T> {
         }
         data = next instanceof EncodedValue ? next.data : context.run(() => this.#encode(next as T));
         value = next;
+        decoding = undefined;
         // The callers that supply an encoded value ignore the result.
         settlements.push(() => resolve(next as T));
       } catch (error) {
@@ -298,7 +304,7 @@ export class AtomicValue<T> {
   }
 
   /**
-   * Sets the value.
+   * Sets the value. It does not decode the old one, so it also replaces invalid data.
    * @throws The same errors as {@link AtomicValue.update}.
    */
   async set(value: T, options: WaitOptions = {}): Promise<void> {

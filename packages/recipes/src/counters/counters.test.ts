@@ -112,6 +112,26 @@ recipeTest("invalid data and out-of-range numbers are rejected with a CodecError
   );
 });
 
+for (const [name, open] of Object.entries<(zk: ZooKeeper) => AtomicValue<number>>({
+  AtomicLong: (zk) => new AtomicLong(zk, PATH),
+  "AtomicLong (kazoo)": (zk) => new AtomicLong(zk, PATH, { format: "kazoo" }),
+  SharedCount: (zk) => new SharedCount(zk, PATH),
+  AtomicValue: (zk) => new AtomicValue(zk, PATH, { codec: json<number>(), initial: 0 }),
+})) {
+  recipeTest(`${name}: set replaces invalid data, and only the updates before it fail`, async ({ server, zk }) => {
+    await zk.create(PATH, "seventeen", { makeParents: true });
+    const counter = open(zk);
+    const increment = () => counter.update((value) => value + 1);
+    const calls = [increment(), counter.compareAndSet(0, 1), counter.set(0), increment(), counter.set(5), increment()];
+    const outcomes = await server.advanceUntil(Promise.allSettled(calls));
+    assert.deepEqual(
+      outcomes.map((outcome) => (outcome.status === "fulfilled" ? outcome.value : outcome.reason.name)),
+      ["CodecError", "CodecError", undefined, 1, undefined, 6],
+    );
+    assert.equal(await counter.get(), 6);
+  });
+}
+
 recipeTest("compareAndSet compares encoded values", async ({ server, connect }) => {
   const zk = await connect();
   const value = new AtomicValue(zk, PATH, { codec: json<{ on: boolean }>(), initial: { on: false } });
