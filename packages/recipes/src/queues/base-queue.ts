@@ -24,11 +24,12 @@ import {
 } from "./dead-letters.ts";
 import type { Entry, EntryLabel } from "./entry-names.ts";
 import { aclForMove, type EntryStore, readNode } from "./entry-store.ts";
+import { Isolation } from "./isolation.ts";
 import { type Layout, SingleLayout } from "./layouts.ts";
 import { PreparedPut } from "./prepared-put.ts";
 import { QueueItem } from "./queue-item.ts";
 import { checkValue, isLimit, type QueueSettings } from "./queue-options.ts";
-import { type DenialListener, type QueueRunOptions, Worker } from "./worker.ts";
+import { type Acquire, type QueueRunOptions, Worker } from "./worker.ts";
 
 /** The result of `peek`: an item that is not locked. */
 export type PeekedItem<T> = Pick<QueueItem<T>, "value" | "id" | "path" | "attempt">;
@@ -71,6 +72,7 @@ export abstract class BaseQueue<T> {
   protected readonly settings: QueueSettings<T>;
   readonly #layout: Layout<T>;
   readonly #isStrict: boolean;
+  readonly #isolation: Isolation<T>;
   readonly #puts: WriteBatcher<NewEntry, undefined>;
   /** The entries that were available in the last listing, in order. */
   #candidates: Candidate<T>[] = [];
@@ -90,6 +92,7 @@ export abstract class BaseQueue<T> {
     this.settings = settings;
     this.#layout = layout;
     this.#isStrict = isStrict;
+    this.#isolation = new Isolation(settings);
     this.#sharedRefresh = new SingleFlight((signal) =>
       this.within("take", { signal }, (deadline) =>
         until(settings.zk, deadline, async (reader) => ((await this.#refresh(reader, deadline)) ? true : undefined)),
@@ -216,6 +219,9 @@ export abstract class BaseQueue<T> {
    * An item is removed when `work` succeeds. If `work` throws, or the worker's process crashes, the item is retried with
    * exponential backoff, and becomes a dead letter after `maxAttempts` failures. An entry that cannot be decoded becomes
    * a dead letter immediately. The worker reports these errors to the queue's `onError` and continues.
+   *
+   * After two crashes, or after one if only its last attempt is left, an item runs alone: the worker first lets its other
+   * jobs finish. A job that kills its process thus takes no other item to the dead letters, unless `maxAttempts` is 1.
    * @param work Its `stop` is aborted when the item's lock is lost, or when `run` ends before the job.
    * @throws RequestTimeoutError after `timeoutMs`
    * @throws SessionExpiredError, NoAuthError, ForeignNodeError or MissingChrootError if the queue cannot be used
@@ -226,7 +232,8 @@ export abstract class BaseQueue<T> {
   ): Promise<void> {
     const worker = new Worker(
       this.settings,
-      (deadline, onDenied) => this.#claimNext(deadline, onDenied),
+      this.#isolation,
+      (deadline, acquire) => this.#claimNext(deadline, acquire),
       work,
       options,
     );
@@ -334,7 +341,7 @@ export abstract class BaseQueue<T> {
     try {
       // The "zookeeper" format has no retries, so there a crash would otherwise prevent any redelivery.
       if (wasAbandoned && claim.attempt > maxAttempts && format !== "zookeeper") {
-        await claim.fail(claim.previousError(), claim.attempt - 1, deadline);
+        await claim.failPrevious(deadline);
         return null;
       }
       return new QueueItem(await deadline.wait(this.settings.decode(body, entryPath)), claim);
@@ -347,10 +354,10 @@ export abstract class BaseQueue<T> {
     }
   }
 
-  #claimNext(deadline: Deadline, onDenied?: DenialListener): Promise<Claim<T>> {
+  #claimNext(deadline: Deadline, acquire?: Acquire<T>): Promise<Claim<T>> {
     const claimNext = async (): Promise<Claim<T>> => {
       for (;;) {
-        const claim = await this.#claimCandidate(deadline, onDenied);
+        const claim = await this.#claimCandidate(deadline, acquire);
         if (claim !== null) return claim;
         await this.#sharedRefresh.get(deadline);
       }
@@ -359,7 +366,7 @@ export abstract class BaseQueue<T> {
   }
 
   /** Locks an entry from the last listing. Returns null if none of them is still available. */
-  async #claimCandidate(deadline: Deadline, onDenied?: DenialListener): Promise<Claim<T> | null> {
+  async #claimCandidate(deadline: Deadline, acquire: Acquire<T> = Claim.acquire): Promise<Claim<T> | null> {
     for (let misses = 0; this.#candidates.length > 0; misses++) {
       deadline.check();
       // Other consumers have probably taken the rest too, and each miss costs a round trip.
@@ -370,7 +377,7 @@ export abstract class BaseQueue<T> {
       const spread = this.#isStrict ? 1 : Math.min(misses + 1, SPREAD, this.#candidates.length);
       const [candidate] = this.#candidates.splice(this.settings.zk.environment.random.int(spread), 1);
       this.#measureAhead();
-      const claim = candidate === undefined ? null : await this.#claim(candidate, deadline, onDenied);
+      const claim = candidate === undefined ? null : await this.#claim(candidate, deadline, acquire);
       if (claim === null) continue;
       // An entry with a higher priority may arrive before the next call.
       if (this.#isStrict) this.#candidates = [];
@@ -395,22 +402,19 @@ export abstract class BaseQueue<T> {
     );
   }
 
-  /** Locks one entry. With `onDenied`, an entry whose own ACL excludes this client is reported and skipped. */
+  /** Locks one entry. Returns null if it is not available. */
   async #claim(
     { store, entry, dataBytes }: Candidate<T>,
     deadline: Deadline,
-    onDenied?: DenialListener,
+    acquire: Acquire<T>,
   ): Promise<Claim<T> | null> {
     try {
-      return await Claim.acquire(store, entry, deadline, dataBytes);
+      return await acquire(store, entry, deadline, dataBytes);
     } catch (error) {
       const { skipped } = this.settings;
       const path = store.pathOf(entry);
       if (error instanceof QuotaExceededError && error.path === path) {
         skipped.postpone(path);
-      } else if (onDenied !== undefined && error instanceof NoAuthError && error.path === path) {
-        if (skipped.remainingMs(path) === 0) onDenied(error);
-        skipped.skip(path);
       } else {
         // The next attempt starts with this entry again, so that a refusal does not change the order.
         if (isTransient(this.settings.zk, error)) this.#candidates.unshift({ store, entry });

@@ -92,7 +92,8 @@ const isRefusedForSize = (error: unknown): boolean =>
  * - The lock's version is 1. It is 0 if an operator deleted the lock and Curator or kazoo took the entry.
  *
  * Taking an entry makes its version odd, and releasing it makes the version even. An unlocked entry with an odd version
- * was thus abandoned by a consumer that crashed, or that a quota kept from recording a failure.
+ * was thus abandoned by a consumer that crashed, or that a quota kept from recording a failure. One write by another
+ * client looks the same. Any other mark would add writes to every job, and miss the crashes of earlier releases.
  *
  * A queue must be able to drain at a hard quota. The servers check each operation against the usage before its
  * transaction, so one free node is enough for all nodes of a claim, and a claim without data passes any byte limit.
@@ -226,7 +227,8 @@ export class Claim<T> {
     const { store, entryPath } = this.nodes;
     const failure = store.settings.skipped.failureOf(entryPath);
     if (failure !== undefined) return failure.error;
-    return new RecipeError(entryPath, `the consumer of ${entryPath} crashed or lost its session or lock`);
+    const problem = `the consumer of ${entryPath} crashed or lost its session or lock, or the entry was edited`;
+    return new RecipeError(entryPath, problem);
   }
 
   /** Whether `error` reports, or was caused by, the loss of this claim's lock, as opposed to any other lock. */
@@ -294,14 +296,28 @@ export class Claim<T> {
     });
   }
 
-  /** Records that attempt number `failures` failed: schedules the next attempt, or creates a dead letter. */
-  fail(error: unknown, failures: number, deadline: Deadline): Promise<void> {
+  /** Records that this attempt failed. */
+  fail(error: unknown, deadline: Deadline): Promise<void> {
+    return this.#recordFailure(error, this.attempt, "error", deadline);
+  }
+
+  /** Records that the previous attempt was abandoned. */
+  failPrevious(deadline: Deadline): Promise<void> {
+    const { store, entryPath } = this.nodes;
+    const ending = store.settings.skipped.failureOf(entryPath) === undefined ? "crash" : "error";
+    return this.#recordFailure(this.previousError(), this.attempt - 1, ending, deadline);
+  }
+
+  /** Schedules the attempt after number `failures`, or creates a dead letter. */
+  #recordFailure(error: unknown, failures: number, ending: "error" | "crash", deadline: Deadline): Promise<void> {
     const { store, entry, body } = this.nodes;
     const { settings } = store;
     if (failures >= settings.maxAttempts) return this.moveToDeadLetters(error, failures, deadline);
+    // A job that throws has not killed its worker, so it need not run alone again before its last attempt.
+    const crashes = ending === "crash" ? entry.crashes + 1 : Math.min(entry.crashes, 1);
     return this.#move(deadline, async (acl) => {
       const dueMs = (await settings.clock.nowMs(deadline)) + settings.backoffMs(failures);
-      await this.#commit(deadline, (tx) => store.create(tx, { ...entry, failures, dueMs }, body, acl));
+      await this.#commit(deadline, (tx) => store.create(tx, { ...entry, failures, crashes, dueMs }, body, acl));
     });
   }
 

@@ -12,7 +12,8 @@
  *
  * An entry that has failed also carries its number of failures and the time of its next attempt, as in
  * `queue-retry-2-1798266487000-0000000013`. Curator and kazoo accept such a name, and sort it after the other entries of
- * the same priority.
+ * the same priority. Each leading zero of that number stands for a crash, as in `retry-002-`. A separate field would make
+ * the name invalid for the consumers of earlier releases.
  *
  * @see Curator's DistributedQueue, DistributedIdQueue, DistributedPriorityQueue and DistributedDelayQueue, and
  *   kazoo/recipe/queue.py
@@ -29,12 +30,15 @@ export interface EntryLabel {
   readonly id?: string | undefined;
   /** The number of failed attempts. Default 0. */
   readonly failures?: number;
+  /** How many of them ended in a crash. A name counts up to {@link REPEATED_CRASHES}. Default 0. */
+  readonly crashes?: number;
   /** When the entry becomes available, in milliseconds since the Unix epoch. Default 0, which means immediately. */
   readonly dueMs?: number;
 }
 
 export interface Entry extends Member, EntryLabel {
   readonly failures: number;
+  readonly crashes: number;
   readonly dueMs: number;
 }
 
@@ -49,8 +53,11 @@ export interface EntryNames {
   readonly isRankedByTime?: boolean;
 }
 
+/** The number of crashes after which an entry runs alone. */
+export const REPEATED_CRASHES = 2;
+
 /** Matches what follows the prefix. */
-const SUFFIX = /^(?:retry-(?<failures>\d+)-(?<dueMs>\d+)-)?(?<sequence>\d{10}|-\d{9,10})$/;
+const SUFFIX = /^(?:retry-(?<zeros>0{0,2})(?<failures>\d+)-(?<dueMs>\d+)-)?(?<sequence>\d{10}|-\d{9,10})$/;
 
 const curatorPriority: EntryNames = {
   prefix: ({ rank }) => `queue-${rank < 0 ? 0 : 1}${(rank >>> 0).toString(16).toUpperCase().padStart(8, "0")}`,
@@ -87,9 +94,10 @@ export const DELAY: EntryNames = {
 
 /** Returns the name of a new entry without its sequence number. */
 export function namePrefix({ prefix, isRankedByTime }: EntryNames, label: EntryLabel): string {
-  const { failures = 0, dueMs = 0 } = label;
+  const { failures = 0, crashes = 0, dueMs = 0 } = label;
   if (failures === 0) return prefix(label);
-  return `${prefix(isRankedByTime === true ? { rank: dueMs } : label)}retry-${failures}-${dueMs}-`;
+  const zeros = "0".repeat(Math.min(crashes, REPEATED_CRASHES));
+  return `${prefix(isRankedByTime === true ? { rank: dueMs } : label)}retry-${zeros}${failures}-${dueMs}-`;
 }
 
 /** Parses an entry name. Returns undefined if it does not match the format. */
@@ -98,7 +106,7 @@ export function parseEntry({ pattern, rankOf, isRankedByTime }: EntryNames, name
   const suffix = start === null ? undefined : SUFFIX.exec(name.slice(start[0].length))?.groups;
   if (suffix === undefined) return undefined;
   const { rank: rankText, id } = start?.groups ?? {};
-  const { failures = 0, dueMs = 0, sequence } = suffix;
+  const { zeros = "", failures = 0, dueMs = 0, sequence } = suffix;
   const rank = rankText !== undefined && rankOf !== undefined ? rankOf(rankText) : 0;
   return {
     name,
@@ -107,6 +115,7 @@ export function parseEntry({ pattern, rankOf, isRankedByTime }: EntryNames, name
     rank,
     id,
     failures: Number(failures),
+    crashes: zeros.length,
     dueMs: isRankedByTime === true ? rank : Number(dueMs),
   };
 }

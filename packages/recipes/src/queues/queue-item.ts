@@ -85,7 +85,7 @@ export class QueueItem<T> implements AsyncDisposable {
    * @throws The same errors as `done`.
    */
   fail(error: unknown, options?: WaitOptions): Promise<void> {
-    return this.#within("fail", options, (deadline) => this.#claim.fail(error, this.attempt, deadline));
+    return this.#within("fail", options, (deadline) => this.#claim.fail(error, deadline));
   }
 
   /**

@@ -1,10 +1,4 @@
-import {
-  AbortError,
-  type NoAuthError,
-  QuotaExceededError,
-  RequestTimeoutError,
-  type WaitOptions,
-} from "@vivarium/client";
+import { AbortError, NoAuthError, QuotaExceededError, RequestTimeoutError, type WaitOptions } from "@vivarium/client";
 import {
   checkWaitOptions,
   Deadline,
@@ -20,7 +14,10 @@ import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { RecipeError } from "../core/errors.ts";
 import { runTask } from "../core/task-runner.ts";
-import type { Claim } from "./claim.ts";
+import { Claim } from "./claim.ts";
+import type { Entry } from "./entry-names.ts";
+import type { EntryStore } from "./entry-store.ts";
+import type { Isolation } from "./isolation.ts";
 import { QueueItem } from "./queue-item.ts";
 import { checkValue, type QueueSettings } from "./queue-options.ts";
 
@@ -44,10 +41,10 @@ export interface QueueRunOptions extends WaitOptions {
 
 export type Work<T> = (value: T, item: QueueItem<T>, stop: AbortSignal) => unknown;
 
-/** Receives the error for an entry whose ACL excludes the worker. */
-export type DenialListener = (error: NoAuthError) => void;
+/** Locks an entry, as {@link Claim.acquire} does. */
+export type Acquire<T> = typeof Claim.acquire<T>;
 
-type Take<T> = (deadline: Deadline, onDenied: DenialListener) => Promise<Claim<T>>;
+type Take<T> = (deadline: Deadline, acquire: Acquire<T>) => Promise<Claim<T>>;
 
 const RUN_OPTIONS: OptionNames<QueueRunOptions> = {
   ...WAIT_OPTIONS,
@@ -59,17 +56,26 @@ const RUN_OPTIONS: OptionNames<QueueRunOptions> = {
 export class Worker<T> {
   readonly concurrency: number;
   readonly #settings: QueueSettings<T>;
+  readonly #isolation: Isolation<T>;
   readonly #take: Take<T>;
   readonly #work: Work<T>;
   readonly #options: QueueRunOptions;
   /** The claims in progress, each with its item once the job has started. */
   readonly #running = new Map<Claim<T>, QueueItem<T> | null>();
+  /** For each claim, the function that ends its admission by {@link Isolation}. */
+  readonly #admissions = new Map<Claim<T>, () => void>();
   /** The error that ended a loop, and thereby the worker. */
   #failure: { readonly error: unknown } | undefined;
   #hasEnded = false;
 
   /** @throws TypeError for an invalid argument */
-  constructor(settings: QueueSettings<T>, take: Take<T>, work: Work<T>, options: QueueRunOptions) {
+  constructor(
+    settings: QueueSettings<T>,
+    isolation: Isolation<T>,
+    take: Take<T>,
+    work: Work<T>,
+    options: QueueRunOptions,
+  ) {
     checkFunction("run: work", work);
     checkWaitOptions(options, { op: "run", path: settings.path, optionNames: RUN_OPTIONS });
     const { concurrency = 1, drainTimeoutMs = 0 } = options;
@@ -79,6 +85,7 @@ export class Worker<T> {
     checkValue("run: drainTimeoutMs", drainTimeoutMs, isDuration, "0 or more milliseconds");
     this.concurrency = concurrency;
     this.#settings = settings;
+    this.#isolation = isolation;
     this.#take = take;
     this.#work = work;
     this.#options = { signal: options.signal, timeoutMs: options.timeoutMs, drainTimeoutMs: options.drainTimeoutMs };
@@ -97,6 +104,8 @@ export class Worker<T> {
       timeout.stop();
       stop.abort();
       this.#hasEnded = true;
+      // A job that ignores its `stop` signal must not block other workers.
+      for (const leave of this.#admissions.values()) leave();
       await this.#cancelJobs();
     }
     if (this.#failure !== undefined) throw this.#failure.error;
@@ -130,11 +139,10 @@ export class Worker<T> {
   /** Processes items until `stop` is aborted. It never rejects: a permanent error stops the whole worker instead. */
   async #loop(stop: AbortController): Promise<void> {
     const { zk, path } = this.#settings;
-    const onDenied = (error: unknown): void => this.#report(error, null);
     try {
       await withDeadline(zk, { signal: stop.signal }, { op: "run", path }, async (deadline) => {
         while (!stop.signal.aborted) {
-          const claim = await this.#take(deadline, onDenied);
+          const claim = await this.#take(deadline, (...args) => this.#acquire(...args));
           this.#running.set(claim, null);
           try {
             if (!stop.signal.aborted) await this.#process(claim);
@@ -142,6 +150,8 @@ export class Worker<T> {
             this.#running.delete(claim);
             // A lock that counts as lost may still exist, and would block the item for the rest of the session.
             if (!claim.isEnded) await awaitCleanUpBriefly(this.#settings, claim.release());
+            this.#admissions.get(claim)?.();
+            this.#admissions.delete(claim);
           }
         }
       });
@@ -150,6 +160,26 @@ export class Worker<T> {
       if (this.#hasEnded) this.#report(error, null);
       this.#failure ??= { error };
       stop.abort();
+    }
+  }
+
+  /** Locks an entry once its job may run. An entry whose own ACL excludes this client is reported and skipped. */
+  async #acquire(store: EntryStore<T>, entry: Entry, deadline: Deadline, dataBytes?: number): Promise<Claim<T> | null> {
+    const leave = await this.#isolation.admit(store, entry, deadline);
+    if (leave === null) return null;
+    try {
+      const claim = await Claim.acquire(store, entry, deadline, dataBytes);
+      if (claim === null) leave();
+      else this.#admissions.set(claim, leave);
+      return claim;
+    } catch (error) {
+      leave();
+      const { skipped } = this.#settings;
+      const path = store.pathOf(entry);
+      if (!(error instanceof NoAuthError && error.path === path)) throw error;
+      if (skipped.remainingMs(path) === 0) this.#report(error, null);
+      skipped.skip(path);
+      return null;
     }
   }
 
@@ -174,7 +204,7 @@ export class Worker<T> {
       // The failure is stored before the job runs again, because the job itself may be what crashes its workers.
       const error = claim.previousError();
       if (this.#settings.skipped.failureOf(entryPath) === undefined) this.#report(error, null);
-      return () => this.#record(claim, error, claim.fail(error, claim.attempt - 1, deadline));
+      return () => this.#record(claim, error, claim.failPrevious(deadline));
     }
     let item: QueueItem<T>;
     try {
@@ -197,7 +227,7 @@ export class Worker<T> {
     const { error } = outcome;
     // An earlier delivery of this entry had the same lock path, so the error alone does not prove a loss.
     const isLost = claim.isOwnLoss(error) && claim.mayHaveEnded;
-    return isLost ? null : () => this.#record(claim, error, claim.fail(error, claim.attempt, deadline));
+    return isLost ? null : () => this.#record(claim, error, claim.fail(error, deadline));
   }
 
   /** Waits for the write that records a failure. At a quota it gives up, because only the other jobs can free capacity. */
