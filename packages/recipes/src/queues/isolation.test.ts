@@ -133,7 +133,7 @@ for (const [kind, open] of Object.entries(KINDS)) {
     const title = `${poisonCount} poison, ${processCount} processes of ${concurrency} jobs, ${maxAttempts} attempts`;
     recipeTest(`${kind}, ${title}: only the poison becomes a dead letter`, async (context) => {
       const poison = numbered("poison", poisonCount);
-      const values = poison.flatMap((value, at) => [value, ...numbered(`job${at}-`, 4)]);
+      const values = poison.flatMap((value, at) => [value, ...numbered(`job${at}-`, 3)]);
       const queue = await fill(context, values, "/q", open);
       const { jobs, dead } = await supervise(context, [queue], { open, maxAttempts, concurrency }, processCount);
       assert.deepEqual(dead, poison);
@@ -149,7 +149,7 @@ for (const paths of [
   recipeTest(
     `workers for ${paths.join(", ")} in one process: only the poison becomes a dead letter`,
     async (context) => {
-      const poison = numbered("poison", 3);
+      const poison = numbered("poison", 6);
       const queues = [await fill(context, poison), await fill(context, numbered("job", 3), "/other")];
       assert.deepEqual((await supervise(context, queues, { paths, concurrency: 1, maxAttempts: 3 })).dead, poison);
     },
