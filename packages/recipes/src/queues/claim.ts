@@ -1,6 +1,7 @@
 import {
   AbortError,
   type ACL,
+  BadArgumentsError,
   BadVersionError,
   ConnectionLossError,
   CreateMode,
@@ -27,9 +28,10 @@ import { NotHeldError, nullIfMissing, RecipeError } from "../core/errors.ts";
 import { aclOption, createParent, MAX_PARENT_CREATIONS, type ParentOptions, withParent } from "../core/parents.ts";
 import { withIndex } from "../core/transaction-prefix.ts";
 import { LockHandle } from "../locking/index.ts";
-import { createDeadLetter, describeFailure } from "./dead-letters.ts";
+import { createDeadLetter } from "./dead-letters.ts";
 import type { Entry } from "./entry-names.ts";
 import { aclForMove, type EntryStore, readNode } from "./entry-store.ts";
+import { describeFailure, type FailureDescription } from "./failure-description.ts";
 
 /** The data version of the locks of this library. Curator and kazoo leave theirs at 0. */
 const LOCK_VERSION = 1;
@@ -69,6 +71,10 @@ export const isOwnershipName = (name: string): boolean => /\d{9}\.[0-9a-f]{16}$/
 const isChanged = (error: unknown): error is RequestError =>
   error instanceof NoNodeError || error instanceof BadVersionError;
 
+/** Whether a smaller write may succeed. The client refuses a request above `maxRequestBytes` with BadArgumentsError. */
+const isRefusedForSize = (error: unknown): boolean =>
+  (error instanceof QuotaExceededError || error instanceof BadArgumentsError) && !error.mayHaveHappened;
+
 /**
  * One acquisition of a queue entry.
  *
@@ -86,7 +92,8 @@ const isChanged = (error: unknown): error is RequestError =>
  * - The lock's version is 1. It is 0 if an operator deleted the lock and Curator or kazoo took the entry.
  *
  * Taking an entry makes its version odd, and releasing it makes the version even. An unlocked entry with an odd version
- * was thus abandoned by a consumer that crashed, or that a quota kept from recording a failure.
+ * was thus abandoned by a consumer that crashed, or that a quota kept from recording a failure. One write by another
+ * client looks the same. Any other mark would add writes to every job, and miss the crashes of earlier releases.
  *
  * A queue must be able to drain at a hard quota. The servers check each operation against the usage before its
  * transaction, so one free node is enough for all nodes of a claim, and a claim without data passes any byte limit.
@@ -220,7 +227,8 @@ export class Claim<T> {
     const { store, entryPath } = this.nodes;
     const failure = store.settings.skipped.failureOf(entryPath);
     if (failure !== undefined) return failure.error;
-    return new RecipeError(entryPath, `the consumer of ${entryPath} crashed or lost its session or lock`);
+    const problem = `the consumer of ${entryPath} crashed or lost its session or lock, or the entry was edited`;
+    return new RecipeError(entryPath, problem);
   }
 
   /** Whether `error` reports, or was caused by, the loss of this claim's lock, as opposed to any other lock. */
@@ -288,29 +296,51 @@ export class Claim<T> {
     });
   }
 
-  /** Records that attempt number `failures` failed: schedules the next attempt, or creates a dead letter. */
-  fail(error: unknown, failures: number, deadline: Deadline): Promise<void> {
+  /** Records that this attempt failed. */
+  fail(error: unknown, deadline: Deadline): Promise<void> {
+    return this.#recordFailure(error, this.attempt, "error", deadline);
+  }
+
+  /** Records that the previous attempt was abandoned. */
+  failPrevious(deadline: Deadline): Promise<void> {
+    const { store, entryPath } = this.nodes;
+    const ending = store.settings.skipped.failureOf(entryPath) === undefined ? "crash" : "error";
+    return this.#recordFailure(this.previousError(), this.attempt - 1, ending, deadline);
+  }
+
+  /** Schedules the attempt after number `failures`, or creates a dead letter. */
+  #recordFailure(error: unknown, failures: number, ending: "error" | "crash", deadline: Deadline): Promise<void> {
     const { store, entry, body } = this.nodes;
     const { settings } = store;
     if (failures >= settings.maxAttempts) return this.moveToDeadLetters(error, failures, deadline);
+    // A job that throws has not killed its worker, so it need not run alone again before its last attempt.
+    const crashes = ending === "crash" ? entry.crashes + 1 : Math.min(entry.crashes, 1);
     return this.#move(deadline, async (acl) => {
       const dueMs = (await settings.clock.nowMs(deadline)) + settings.backoffMs(failures);
-      await this.#commit(deadline, (tx) => store.create(tx, { ...entry, failures, dueMs }, body, acl));
+      await this.#commit(deadline, (tx) => store.create(tx, { ...entry, failures, crashes, dueMs }, body, acl));
     });
   }
 
-  moveToDeadLetters(cause: unknown, attempts: number, deadline: Deadline): Promise<void> {
+  moveToDeadLetters(failure: unknown, attempts: number, deadline: Deadline): Promise<void> {
     const { store, entry, body } = this.nodes;
-    const { settings } = store;
-    const { zk, deadLetterPath } = settings;
-    const error = describeFailure(cause);
-    return this.#move(deadline, async (acl) =>
-      withParent(zk, deadLetterPath, await store.sharedParentOptions(deadLetterPath, deadline), () =>
-        this.#commit(deadline, (tx) =>
-          createDeadLetter(tx, deadLetterPath, { entry, names: store.settings.names, body, acl, attempts, error }),
-        ),
-      ),
-    );
+    const { zk, names, deadLetterPath } = store.settings;
+    const fullDescription = describeFailure(failure);
+    return this.#move(deadline, async (acl) => {
+      const parentOptions = await store.sharedParentOptions(deadLetterPath, deadline);
+      const write = (description: FailureDescription): Promise<void> =>
+        withParent(zk, deadLetterPath, parentOptions, () =>
+          this.#commit(deadline, (tx) =>
+            createDeadLetter(tx, deadLetterPath, { entry, names, body, acl, attempts, description }),
+          ),
+        );
+      try {
+        await write(fullDescription);
+      } catch (error) {
+        if (!isRefusedForSize(error)) throw error;
+        // The cause and the stack must not keep an entry in the queue.
+        await write({ error: fullDescription.error });
+      }
+    });
   }
 
   #move(deadline: Deadline, write: (acl: ACL[] | undefined) => Promise<void>): Promise<void> {
