@@ -130,6 +130,7 @@ async function startCache(path) {
 }
 
 if (task === "cache") console.log(JSON.stringify(await startCache("/fill")));
+else if (task === "largeCache") console.log(JSON.stringify(await startCache("/large")));
 else if (task === "sharedCount") console.log(JSON.stringify({ perSecond: await slowestPerSecond() }));
 else {
   const step = await steps[task]();

@@ -40,7 +40,7 @@ export const goals: readonly Goal[] = [
   { key: "recipes.distant.queue", peer: "baseline", atLeast: 1 },
   { key: "recipes.distant.count", peer: "baseline", atLeast: 1 },
   { key: "recipes.distant.sharedCount", peer: "baseline", atLeast: 1 },
-  { key: "recipes.distant.cache", peer: "baseline", atMost: 1 },
+  { key: "recipes.distant.cache", peer: "baseline", atMost: 0.7 },
   // The limit of the runtime
   { key: "sequential.leader", peer: "bare", atLeast: 0.6 },
   { key: "reads", peer: "bare", atLeast: 0.6 },

@@ -56,7 +56,15 @@ export interface EtcdCluster extends LoadedCluster {
 export type Role = "candidate" | "baseline" | "bare" | "etcd";
 
 /** The recipe benchmarks. See suites/recipes.ts. */
-export type RecipeTask = "lock" | "passedLock" | "queue" | "count" | "countAtOnce" | "sharedCount" | "cache";
+export type RecipeTask =
+  | "lock"
+  | "passedLock"
+  | "queue"
+  | "count"
+  | "countAtOnce"
+  | "sharedCount"
+  | "cache"
+  | "largeCache";
 
 export interface RecipeLoad {
   /** Duration of the measurement, excluding warm-up. */

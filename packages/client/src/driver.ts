@@ -100,7 +100,8 @@ export class Driver implements MachineDriver, GuardedSession {
     if (!this.#flushing) this.#turnMs = this.nowMs;
     request.deadlineMs = this.#turnMs + timeoutMs;
     this.machine.submit(request, this.#turnMs);
-    this.#flushSoon();
+    if (request.isBulk) this.#scheduleFlush();
+    else this.#flushSoon();
     if (request.deadlineMs < this.#timerAtMs) this.#arm();
   }
 
@@ -353,7 +354,11 @@ export class Driver implements MachineDriver, GuardedSession {
   // --- output
 
   #flushSoon(): void {
-    if (this.#flushing || this.machine.output.length === 0) return;
+    if (this.machine.output.length > 0) this.#scheduleFlush();
+  }
+
+  #scheduleFlush(): void {
+    if (this.#flushing) return;
     this.#flushing = true;
     this.#turnMs = this.nowMs;
     // Defer the flush until this event-loop turn's promise continuations have run.
@@ -362,9 +367,10 @@ export class Driver implements MachineDriver, GuardedSession {
 
   readonly #flush = (): void => {
     this.#flushing = false;
+    const nowMs = this.nowMs;
+    this.machine.sendQueued(nowMs);
     const { output } = this.machine;
     if (output.length === 0 || this.#connection === undefined) return;
-    const nowMs = this.nowMs;
     this.machine.sending(nowMs);
     const connection = this.#connection;
     if (connection === undefined) return;

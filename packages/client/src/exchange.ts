@@ -40,6 +40,8 @@ export interface ExchangeOptions extends RequestQueueOptions, WriteResolverOptio
 }
 
 export interface ExchangeOwner {
+  /** The negotiated session timeout. */
+  readonly timeoutMs: number;
   /** Called when a response arrives for a packet that was sent at `sentMs`. */
   acknowledged(sentMs: number): void;
   authRefused(credential: Credential): void;
@@ -114,8 +116,9 @@ export class Exchange {
   constructor(options: ExchangeOptions, owner: ExchangeOwner) {
     this.#options = options;
     this.#owner = owner;
-    this.queue = new RequestQueue(options);
     const features = () => this.#negotiation.features;
+    const maxPacketBytes = Math.min(options.maxRequestBytes, options.maxReplyBytes);
+    this.queue = new RequestQueue(options, { features, sessionTimeoutMs: () => owner.timeoutMs, maxPacketBytes });
     this.#restorer = new WatchRestorer({ watches: this.watches, queue: this.queue, settings: options, features });
     const steps: OpeningStep[] = [this.#restorer];
     this.resolver = new WriteResolver(options, this);
@@ -176,9 +179,9 @@ export class Exchange {
   submit(request: Request, open: boolean, nowMs: number): void {
     this.counters.requests++;
     request.credentialsVersion = this.credentials.version;
-    if (request.isBulk && !this.queue.admitBulk(request)) {
-      if (open) this.sendQueued(nowMs);
-    } else if (!open || !this.canSendNow) {
+    // A bulk read that has to wait is left to the next `sendQueued`, so that the reads of one turn share their probes.
+    if (request.isBulk && !this.queue.admitBulk(request, nowMs)) return;
+    if (!open || !this.canSendNow) {
       this.queue.enqueue(request);
     } else if (this.#negotiation.isReadyFor(request)) {
       this.#send(request, nowMs);
@@ -207,7 +210,7 @@ export class Exchange {
   sendQueued(nowMs: number): void {
     // Resends ignore the output limit. Otherwise one could still be waiting when an earlier one fails, and be sent later.
     while (this.#hasCapacity || this.queue.isResendNext) {
-      const request = this.queue.nextToSend();
+      const request = this.queue.nextToSend(nowMs);
       if (request === undefined) break;
       if (request instanceof QueuedCredential) {
         // A later connection has already sent all credentials.

@@ -1,6 +1,6 @@
 import { ADVICE, Fifo } from "@vivarium/core/base";
 import { type ACL, ErrorCode } from "@vivarium/core/protocol";
-import { BulkWindow } from "./bulk-window.ts";
+import { type BulkConnection, BulkWindow } from "./bulk-window.ts";
 import { copyAcl, copyData } from "./copy-arguments.ts";
 import { QueueFullError, RequestTimeoutError } from "./errors.ts";
 import { InternalRequest } from "./extensions/internal-request.ts";
@@ -29,15 +29,17 @@ export class RequestQueue {
   /** The client's own requests for the current connection. They are sent first, even while the queue is held. */
   readonly #ahead = new Fifo<Request>();
   readonly #inFlight = new Fifo<Request>();
-  readonly #bulk: BulkWindow;
+  readonly #connection: BulkConnection;
+  #bulk: BulkWindow;
   readonly #drainWaiters = new Set<() => void>();
   /** A lower bound for the deadlines of all requests. */
   #earliestDeadlineMs = Number.POSITIVE_INFINITY;
   #isHeld = false;
 
-  constructor(options: RequestQueueOptions) {
+  constructor(options: RequestQueueOptions, connection: BulkConnection) {
     this.#options = options;
-    this.#bulk = new BulkWindow(options.maxInFlight);
+    this.#connection = connection;
+    this.#bulk = new BulkWindow(options.maxInFlight, connection);
   }
 
   get waiting(): number {
@@ -114,13 +116,14 @@ export class RequestQueue {
   }
 
   /** Returns true if a bulk read may be sent or queued now. Otherwise `nextToSend` returns it later, unless it has failed. */
-  admitBulk(request: Request): boolean {
+  admitBulk(request: Request, nowMs: number): boolean {
     const { maxInFlight, maxQueued } = this.#options;
     if (this.#bulk.waiting >= maxInFlight + maxQueued) {
       request.fail(() => queueFull(request, this.#bulk.waiting));
       return false;
     }
     this.#noteDeadline(request);
+    this.#bulk.update(nowMs);
     return this.#bulk.add(request);
   }
 
@@ -140,8 +143,9 @@ export class RequestQueue {
   }
 
   /** Removes and returns the next waiting request, unless `maxInFlight` is reached. */
-  nextToSend(): Request | undefined {
+  nextToSend(nowMs: number): Request | undefined {
     while (this.#inFlight.length < this.#options.maxInFlight) {
+      this.#bulk.update(nowMs);
       if (!this.#isHeld) for (let read = this.#bulk.next(); read; read = this.#bulk.next()) this.#waiting.push(read);
       const request = this.#ahead.shift() ?? (this.#isHeld ? undefined : this.#waiting.shift());
       if (request === undefined) return undefined;
@@ -211,11 +215,18 @@ export class RequestQueue {
   connectionLost(): Request[] {
     this.#ahead.drain();
     this.#isHeld = false;
-    const bulkReads = this.#bulk.reset();
+    const bulkReads = this.#replaceBulkWindow();
     // Internal requests, such as the probes of bulk reads, belong to one connection.
     this.#requeue(this.#waiting.drain().filter((request) => !(request instanceof InternalRequest)));
     for (const read of bulkReads) if (this.#bulk.add(read)) this.#waiting.push(read);
     return this.#inFlight.drain();
+  }
+
+  /** Returns the reads that were waiting in the old window. */
+  #replaceBulkWindow(): Request[] {
+    const requests = [...this.#bulk.requests()];
+    this.#bulk = new BulkWindow(this.#options.maxInFlight, this.#connection);
+    return requests;
   }
 
   /** Puts requests at the front. Bulk reads go through the window again, because their nodes may have grown. */
@@ -246,7 +257,12 @@ export class RequestQueue {
   failAll(error: (request: Request) => Error): void {
     this.#ahead.drain();
     this.#isHeld = false;
-    const requests = [...this.interrupted, ...this.#inFlight.drain(), ...this.#waiting.drain(), ...this.#bulk.reset()];
+    const requests = [
+      ...this.interrupted,
+      ...this.#inFlight.drain(),
+      ...this.#waiting.drain(),
+      ...this.#replaceBulkWindow(),
+    ];
     this.interrupted = [];
     this.#earliestDeadlineMs = Number.POSITIVE_INFINITY;
     for (const request of requests) {

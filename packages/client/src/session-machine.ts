@@ -298,7 +298,12 @@ export class SessionMachine implements ExchangeOwner {
     this.#hangDetector.restart(this.#exchange.expectsResponse, nowMs);
     this.#confirmSessionAlive(nowMs);
     if (this.#exchange.queue.inFlight > 0 && this.output.length === 0) this.#clock.recordPendingResponses(nowMs);
-    if (this.#exchange.queue.waiting > 0) this.#exchange.sendQueued(nowMs);
+    this.sendQueued(nowMs);
+  }
+
+  /** Writes the waiting requests to `output`, as far as there is capacity. */
+  sendQueued(nowMs: number): void {
+    if (this.#phase === "open" && this.#exchange.queue.waiting > 0) this.#exchange.sendQueued(nowMs);
   }
 
   /**
@@ -321,7 +326,7 @@ export class SessionMachine implements ExchangeOwner {
   /** Called after `output` was flushed. If `full`, requests stay queued until `drained` (backpressure). */
   sent(full: boolean, nowMs: number): void {
     this.#exchange.blocked = full;
-    if (!full && this.#phase === "open" && this.#exchange.queue.waiting > 0) this.#exchange.sendQueued(nowMs);
+    if (!full) this.sendQueued(nowMs);
   }
 
   drained(nowMs: number): void {

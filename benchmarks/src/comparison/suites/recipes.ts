@@ -14,12 +14,17 @@ import type { RecipeTask } from "../target.ts";
 import { filledPath } from "./memory.ts";
 
 const CACHED_ZNODES = 100_000;
+/** The number and size of the znodes in the cache with large values. */
+const LARGE_ZNODES = 2000;
+const LARGE_ZNODE_KB = 10;
 /** Number of concurrent waiters, consumers or increments. */
 const CONCURRENCY = 50;
 /** Number of queue items added at once. */
 const BATCH = 1000;
 /** The round trip of a client in a nearby region. */
 const ROUND_TRIP_MS = 20;
+
+const largePath = (index: number): string => (index === 0 ? "/large" : `/large/n${index}`);
 
 type ThroughputBenchmark = readonly [task: RecipeTask, title: string];
 
@@ -34,6 +39,11 @@ const throughputBenchmarks: readonly ThroughputBenchmark[] = [
 const distantBenchmarks: readonly ThroughputBenchmark[] = [
   ...throughputBenchmarks,
   ["sharedCount", "counter increments by the slowest of 3 busy clients"],
+];
+
+const distantCaches: readonly (readonly [task: RecipeTask, content: string])[] = [
+  ["cache", `${CACHED_ZNODES} znodes`],
+  ["largeCache", `${LARGE_ZNODES} znodes of ${LARGE_ZNODE_KB} KB`],
 ];
 
 /**
@@ -58,7 +68,9 @@ export const recipes: Suite = {
         record(opsPerSecond(`recipes.${task}`, withCuratorPrefix(title), (await run(task))["perSecond"] ?? Number.NaN));
       }
       await withSessions(network, hostsOf(server), { count: 1 }, async ([session]) => {
-        if (session !== undefined) await createMany(session, CACHED_ZNODES, filledPath, { data: fillerData(100) });
+        if (session === undefined) return;
+        await createMany(session, CACHED_ZNODES, filledPath, { data: fillerData(100) });
+        await createMany(session, LARGE_ZNODES, largePath, { data: fillerData(LARGE_ZNODE_KB * 1000) });
       });
       const cache = await run("cache");
       const results: BenchmarkResult[] = [
@@ -80,14 +92,10 @@ export const recipes: Suite = {
           const { perSecond = Number.NaN } = await run(task, proxy);
           record(opsPerSecond(`recipes.distant.${task}`, titleOf(title), perSecond));
         }
-        const { seconds: loadSeconds = Number.NaN } = await run("cache", proxy);
-        record(
-          seconds(
-            "recipes.distant.cache",
-            titleOf(`initial load of a cache with ${CACHED_ZNODES} znodes`),
-            loadSeconds,
-          ),
-        );
+        for (const [task, content] of distantCaches) {
+          const { seconds: loadSeconds = Number.NaN } = await run(task, proxy);
+          record(seconds(`recipes.distant.${task}`, titleOf(`initial load of a cache with ${content}`), loadSeconds));
+        }
       });
     } finally {
       await server.stop();

@@ -73,13 +73,11 @@ export const listWithData: Operation = {
   decode: (reader) => resultOf(ListWithDataResponse.read(reader)),
 };
 
-/** Lists the children with their Stats only, and stores the total size of their data in the request's `number`. */
+/** Lists the children with their Stats only, and returns the total size of their data. */
 export const listDataBytes: Operation = {
   ...listWithData,
   encode: (writer, { path }) => ListWithDataRequest.write(writer, { ...listWithDataPart(path), withData: false }),
-  decode(reader, request) {
-    request.number = ListWithDataResponse.read(reader).stats.reduce((sum, { dataLength }) => sum + 4 + dataLength, 0);
-  },
+  decode: (reader) => ListWithDataResponse.read(reader).stats.reduce((sum, { dataLength }) => sum + 4 + dataLength, 0),
 };
 
 /** The decoded result of a part from {@link listWithDataPart}. */

@@ -12,7 +12,7 @@ export interface CacheOptions<T> extends BackgroundOptions {
    */
   keepLast?: boolean | undefined;
   /**
-   * The maximum number of concurrent reads, 1 or more. Default 2,000. Whatever its value, the client limits the bytes
+   * The most nodes that are read at a time, 1 or more. Default 4,000. Whatever its value, the client limits the bytes
    * that all its caches have in flight, so that pings and other calls do not wait for a load.
    */
   maxReads?: number | undefined;

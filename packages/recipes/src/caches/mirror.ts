@@ -44,7 +44,7 @@ interface SubtreeCopy<T> {
   since: number;
 }
 
-const MAX_READS = 2000;
+const MAX_READS = 4000;
 
 /**
  * Maintains an in-memory copy of a subtree. The copy is consistent as of one zxid, unless waiting for that would

@@ -19,6 +19,11 @@ export interface ReaderOptions<T> {
   readonly maxReads: number;
 }
 
+/** The single reads that a client sends in one round trip by default. Beyond that, batches are faster. */
+const MAX_SINGLE_READS = 900;
+/** The size of a batch. The client refuses one whose nodes average more than about 5 KB, and those are read one by one. */
+const BATCH_NODES = 50;
+
 /** The placeholder Stat of a node that exists but is not readable. */
 const UNREADABLE_STAT: Stat = {
   czxid: -1,
@@ -68,30 +73,44 @@ export class NodeReader<T> {
    * Reads `paths` in one multiRead, and passes on the nodes for which `isWanted` is true after the response. Returns
    * false if the request failed or its response would be too large, in which case the caller must use `readAll`.
    */
-  async readAtomically(
+  readAtomically(
     paths: readonly string[],
+    onResult: ResultHandler<T>,
+    isWanted: (path: string) => boolean,
+  ): Promise<boolean> {
+    return this.#readTogether(paths, { ...NO_TIMEOUT, ...BULK }, onResult, isWanted);
+  }
+
+  async #readTogether(
+    paths: readonly string[],
+    limits: CallOptions,
     onResult: ResultHandler<T>,
     isWanted: (path: string) => boolean,
   ): Promise<boolean> {
     const reads = this.#zk.multiRead();
     for (const path of paths) reads.getData(path);
+    let results: PromiseSettledResult<GetDataResult>[];
     try {
-      const results: PromiseSettledResult<GetDataResult>[] = await reads.commit({ ...NO_TIMEOUT, ...BULK });
-      await Promise.all(
-        results.map(async (result, index) => {
-          const path = paths[index] as string;
-          if (!isWanted(path)) return;
-          const reading =
-            result.status === "fulfilled" ? this.#resultOf(path, result.value) : resultOfError<T>(result.reason);
-          await onResult(path, await reading);
-        }),
-      );
-      return true;
+      results = await reads.commit(limits);
+      // A part can fail for a reason that does not concern its node.
+      for (const result of results) if (result.status === "rejected") resultOfError(result.reason);
     } catch (error) {
       // Do not exceed a size limit twice, because an oversized response closes the connection.
-      if (!isTransient(this.#zk, error)) this.canMultiRead = false;
+      if (!isTransient(this.#zk, error) && limits.signal?.aborted !== true) this.canMultiRead = false;
       return false;
     }
+    await Promise.all(
+      results.map((result, index) => {
+        const path = paths[index] as string;
+        if (!isWanted(path)) return undefined;
+        const reading =
+          result.status === "fulfilled" ? this.#resultOf(path, result.value) : resultOfError<T>(result.reason);
+        return reading instanceof Promise
+          ? reading.then((decoded) => onResult(path, decoded))
+          : onResult(path, reading);
+      }),
+    );
+    return true;
   }
 
   /**
@@ -105,35 +124,39 @@ export class NodeReader<T> {
     this.#pathsInFlight = pathsInFlight;
     const abandoned = new AbortController();
     const limits = { signal: abandoned.signal, ...NO_TIMEOUT, ...BULK };
-    const readOne = (path: string): Promise<void> => {
-      pathsInFlight.add(path);
-      return this.#read(path, limits).then((reading) => {
-        pathsInFlight.delete(path);
-        return onResult(path, reading);
-      });
+    let sendMore = (): void => undefined;
+    const passOn: ResultHandler<T> = (path, reading) => {
+      pathsInFlight.delete(path);
+      // The paths that the handler appends must not wait for the rest of a batch.
+      return onResult(path, reading)?.then(sendMore);
     };
+    const readOnce = (path: string): Promise<void> => this.#read(path, limits).then((reading) => passOn(path, reading));
+    const readOne = (path: string): Promise<void> =>
+      readOnce(path).catch((error) => {
+        if (!isTransient(this.#zk, error) || error instanceof SessionExpiredError) throw error;
+        // Only a read that has failed pays for a retry loop.
+        return retryInSession(this.#zk, async () => (shouldStop() ? undefined : readOnce(path)));
+      });
+    const readBatch = async (batch: string[]): Promise<unknown> =>
+      (await this.#readTogether(batch, limits, passOn, () => true)) || shouldStop() || Promise.all(batch.map(readOne));
     let inFlight = 0;
     return new Promise<boolean>((resolve, reject) => {
-      const sendMore = (): void => {
-        // Refill in batches. Sending one request per response would cost a packet each.
-        const limit = inFlight <= this.#maxReads / 2 ? this.#maxReads : 0;
-        while (inFlight < limit && paths.length > 0 && !shouldStop()) {
-          const path = paths.pop() as string;
-          inFlight++;
-          readOne(path)
-            .catch((error) => {
-              if (!isTransient(this.#zk, error) || error instanceof SessionExpiredError) throw error;
-              // Only a read that has failed pays for a retry loop.
-              return retryInSession(this.#zk, async () => (shouldStop() ? undefined : readOne(path)));
-            })
-            .then(next, reject);
+      sendMore = (): void => {
+        while (paths.length > 0 && !shouldStop()) {
+          const canBatch = this.canMultiRead && Math.min(paths.length, this.#maxReads) >= BATCH_NODES;
+          const isBatch = canBatch && inFlight + paths.length > MAX_SINGLE_READS;
+          const count = isBatch ? BATCH_NODES : 1;
+          if (inFlight + count > this.#maxReads) break;
+          const next = paths.splice(-count).reverse();
+          for (const path of next) pathsInFlight.add(path);
+          inFlight += count;
+          (isBatch ? readBatch(next) : readOne(next[0] as string)).then(() => {
+            inFlight -= count;
+            sendMore();
+          }, reject);
         }
         if (shouldStop()) resolve(false);
         else if (inFlight === 0) resolve(true);
-      };
-      const next = (): void => {
-        inFlight--;
-        sendMore();
       };
       sendMore();
     }).finally(() => {

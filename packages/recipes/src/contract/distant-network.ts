@@ -37,10 +37,11 @@ export function distantProcess({ clock, network }: { clock: Clock; network: Netw
 
 /** Returns a function that passes bytes to `deliver` in order, once they have queued for the route and crossed it. */
 function delayed(clock: Clock, route: Route, deliver: (bytes: Uint8Array) => void): (bytes: Uint8Array) => void {
-  const { delayMs, bytesPerMs = Number.POSITIVE_INFINITY } = route;
   const inFlight: Uint8Array[] = [];
   let departureMs = 0;
   const transmit = (bytes: Uint8Array): void => {
+    // A test can change the bandwidth at any time.
+    const { delayMs, bytesPerMs = Number.POSITIVE_INFINITY } = route;
     const nowMs = clock.monotonicMs();
     departureMs = Math.max(nowMs, departureMs) + bytes.length / bytesPerMs;
     inFlight.push(Buffer.from(bytes));

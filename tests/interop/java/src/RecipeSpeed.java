@@ -182,6 +182,7 @@ public final class RecipeSpeed {
         String task = args[1];
         RecipeSpeed speed = new RecipeSpeed(args[0], Integer.parseInt(args[3]), Integer.parseInt(args[4]));
         if (task.equals("cache")) System.out.println(speed.cache("/fill"));
+        else if (task.equals("largeCache")) System.out.println(speed.cache("/large"));
         else if (task.equals("sharedCount")) {
             System.out.println("{\"perSecond\":" + speed.slowestPerSecond(Double.parseDouble(args[2])) + "}");
         } else {
