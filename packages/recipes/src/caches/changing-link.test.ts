@@ -182,19 +182,23 @@ for (const [when, { run, maxBytesAhead, sessionTimeoutMs = 30_000, sessionEvents
   }
 }
 
-const BATCH_OBSTACLES: Record<string, (context: TestContext) => ClientOptions> = {
-  "the server refuses multiRead": ({ server }) => ({
-    network: interceptRequests(server, (op) => (op === MULTI_READ ? MARSHALLINGERROR : undefined)),
-  }),
-  "responses must be small": () => ({ maxReplyBytes: 5000 }),
+const BATCH_OBSTACLES: Record<string, { sizes: number[]; optionsFor(context: TestContext): ClientOptions }> = {
+  "the server refuses multiRead": {
+    sizes: times(1000, 1),
+    optionsFor: ({ server }) => ({
+      network: interceptRequests(server, (op) => (op === MULTI_READ ? MARSHALLINGERROR : undefined)),
+    }),
+  },
+  "a batch of Stats exceeds maxReplyBytes": { sizes: times(200, 1), optionsFor: () => ({ maxReplyBytes: 5000 }) },
+  "a batch of nodes exceeds maxReplyBytes": { sizes: times(1000, 500), optionsFor: () => ({ maxReplyBytes: 20_000 }) },
 };
 
-for (const [name, optionsFor] of Object.entries(BATCH_OBSTACLES)) {
-  recipeTest(`a large cache loads on one connection if ${name}`, async (context) => {
-    await fill(context.zk, "/app", times(1000, 1));
+for (const [name, { sizes, optionsFor }] of Object.entries(BATCH_OBSTACLES)) {
+  recipeTest(`a cache loads on one connection if ${name}`, async (context) => {
+    await fill(context.zk, "/app", sizes);
     const client = await context.connect(optionsFor(context));
     const cache = await context.server.advanceUntil(new TreeCache(client, "/app").start());
-    assert.deepEqual([cache.size, client.counters.connects], [1001, 1]);
+    assert.deepEqual([cache.size, client.counters.connects], [sizes.length + 1, 1]);
     await cache.close();
   });
 }
