@@ -101,7 +101,8 @@ export class Driver implements MachineDriver, GuardedSession {
     if (!this.#flushing) this.#turnMs = this.nowMs;
     request.deadlineMs = this.#turnMs + timeoutMs;
     this.machine.submit(request, Math.max(this.#turnMs, this.machine.sleepDetector.afterJumpMs));
-    this.#flushSoon();
+    if (request.isBulk) this.#scheduleFlush();
+    else this.#flushSoon();
     if (request.deadlineMs < this.#timerAtMs) this.#arm();
   }
 
@@ -351,7 +352,11 @@ export class Driver implements MachineDriver, GuardedSession {
   // --- output
 
   #flushSoon(): void {
-    if (this.#flushing || this.machine.output.length === 0) return;
+    if (this.machine.output.length > 0) this.#scheduleFlush();
+  }
+
+  #scheduleFlush(): void {
+    if (this.#flushing) return;
     this.#flushing = true;
     this.#turnMs = this.nowMs;
     // Defer the flush until this event-loop turn's promise continuations have run.
@@ -360,9 +365,10 @@ export class Driver implements MachineDriver, GuardedSession {
 
   readonly #flush = (): void => {
     this.#flushing = false;
+    const nowMs = this.nowMs;
+    this.machine.sendQueued(nowMs);
     const { output } = this.machine;
     if (output.length === 0 || this.#connection === undefined) return;
-    const nowMs = this.nowMs;
     this.machine.sending(nowMs);
     const connection = this.#connection;
     if (connection === undefined) return;
