@@ -1,7 +1,7 @@
 import { RequestError, type ZooKeeper } from "@vivarium/client";
 import { type Deadline, ignoring, NO_TIMEOUT, parentOf } from "@vivarium/client/internal";
 import type { JournalOptions } from "../core/journal.ts";
-import { Ticket, writerQueuePath } from "./writer-queue.ts";
+import { Ticket, TicketHistory, writerQueuePath } from "./writer-queue.ts";
 
 /** How long the result of a probe is reused. On a fast network, most writes therefore need no additional request. */
 const PROBE_INTERVAL_MS = 5;
@@ -38,7 +38,7 @@ export class Contention {
   readonly #unusableQueues = new Set<string>();
   #ticket: Ticket | undefined;
   #attemptStartMs = 0;
-  #longestGapMs = 0;
+  #history = new TicketHistory();
 
   constructor(zk: ZooKeeper, options: JournalOptions) {
     this.#zk = zk;
@@ -108,7 +108,7 @@ export class Contention {
       this.#usableQueues(path).filter((queue, index) => index === 0 || this.#busyQueues.has(queue)),
     );
     if (queues.length === 0) return;
-    const ticket = new Ticket(this.#zk, [...new Set(queues)].slice(0, MAX_QUEUES), limitMs, this.#longestGapMs);
+    const ticket = new Ticket(this.#zk, [...new Set(queues)].slice(0, MAX_QUEUES), limitMs, this.#history);
     this.#ticket = ticket;
     try {
       await ticket.wait(this.#options.acl, deadline);
@@ -124,7 +124,6 @@ export class Contention {
   leaveQueues(): void {
     if (this.#ticket === undefined) return;
     this.#ticket.leave();
-    this.#longestGapMs = this.#ticket.longestGapMs;
     this.#ticket = undefined;
     for (const state of this.#nodes.values()) state.probedAtMs = Number.NEGATIVE_INFINITY;
   }
@@ -132,7 +131,7 @@ export class Contention {
   /** Ends a retry loop. The instance can then serve another one. */
   finish(): void {
     this.leaveQueues();
-    this.#longestGapMs = 0;
+    this.#history = new TicketHistory();
     this.#contendedPaths.clear();
     this.#unusableQueues.clear();
   }

@@ -4,13 +4,17 @@
  * ```text
  * /counters/visits
  * /counters/_vivarium-<hash of the path>.waiters    a container, deleted by the last waiter
- *   <random>-<lifetime>ms-0000000007                an ephemeral ticket
+ *   <random>-v2-<lifetime>ms-0000000007             an ephemeral ticket
  * ```
  *
  * A client has at most one ticket in a queue. Its other calls wait in memory.
  *
- * The owner renews its ticket by writing to it, and waiters delete tickets that are no longer renewed. They tell that
+ * The writer whose turn it is sends heartbeats: it writes to the queue's node. A ticket is dead if neither it nor that node
+ * has been written for the ticket's lifetime. While the queue moves, the waiters far from its head therefore only read.
+ * When the heartbeats stop, all of them renew their tickets by writing to them, and delete the dead ones. They tell those
  * from the servers' timestamps, so the time runs for all dead tickets at once, and whether or not a client is waiting.
+ *
+ * The reads cannot be replaced by a watch: if all earlier waiters die, no node changes until their sessions expire.
  */
 import { createHash } from "node:crypto";
 import {
@@ -33,13 +37,20 @@ import { KeyedMutex } from "../core/keyed-mutex.ts";
 import { aclOption } from "../core/parents.ts";
 import { perClient } from "../core/per-client.ts";
 import { until, type WatchingReader } from "../core/until.ts";
+import { RenewalSchedule } from "./renewal-schedule.ts";
 
 export const QUEUE_SUFFIX = ".waiters";
 
 const RENEW_INTERVAL_MS = 250;
+/** Marks the tickets of clients that know heartbeats. Older clients delete every ticket that is not renewed. */
+const VERSION_TAG = "-v2-";
+/** A waiter watches the ticket this many places ahead, so that its next listing overlaps with its predecessor's attempt. */
+const WATCH_DISTANCE = 2;
+/** A call that has lost this many tickets stops relying on heartbeats, so that it cannot starve. */
+const MAX_EVICTIONS = 2;
 /**
- * A ticket that has not been renewed for its lifetime is dead. Deleting a live one costs its owner another attempt. An owner
- * that could not renew in time asks for a longer lifetime in that attempt, because it would otherwise starve.
+ * The range of a ticket's lifetime. Deleting a live ticket costs its owner another attempt. An owner that could not renew
+ * in time asks for a longer lifetime in that attempt, because it would otherwise starve.
  */
 const LIFETIME_MS = { min: 1000, max: 10_000 } as const;
 
@@ -75,11 +86,39 @@ function boundedLifetimeMs(ms: number): number {
   return Math.min(LIFETIME_MS.max, Math.max(LIFETIME_MS.min, Math.ceil(ms)));
 }
 
-/** Whether a ticket was dead at the time of the write `now`. The leader's clock may have jumped in either direction. */
-function isDead(path: string, ticket: Stat | null, now: Stat): boolean {
-  const [, requestedMs = 0] = /-(\d+)ms--?\d+$/.exec(path) ?? [];
-  const lifetimeMs = boundedLifetimeMs(Number(requestedMs));
-  return ticket !== null && ticket.mzxid < now.mzxid && Math.abs(now.mtime - ticket.mtime) >= lifetimeMs;
+/** Whether a node had not been written for `ageMs` at the write `now`. The leader's clock may have jumped either way. */
+function isOlderThan(ageMs: number, node: Stat | null, now: Stat): boolean {
+  return node !== null && node.mzxid < now.mzxid && Math.abs(now.mtime - node.mtime) >= ageMs;
+}
+
+function lifetimeMsOf(ticketPath: string): number {
+  const [, requestedMs = 0] = /-(\d+)ms--?\d+$/.exec(ticketPath) ?? [];
+  return boundedLifetimeMs(Number(requestedMs));
+}
+
+/** What the tickets of one call have learned, so that its next ticket is not deleted while it is alive. */
+export class TicketHistory {
+  /** The longest time for which a long round trip or a blocked event loop has prevented a renewal. */
+  longestGapMs = 0;
+  /** The number of tickets that other clients have deleted. */
+  evictions = 0;
+}
+
+/** A ticket's state in one queue. */
+interface Place {
+  readonly path: string;
+  readonly schedule: RenewalSchedule;
+  /** The earlier ticket whose deletion this one awaits. */
+  awaitedPath?: string | undefined;
+  /** Whether the ticket is known to be far from the head. Any other must be renewed: the next heartbeat may be its own. */
+  isFar: boolean;
+}
+
+interface Listing {
+  /** The paths of the tickets, oldest first. */
+  readonly tickets: string[];
+  /** The Stat of the queue's node, which shows the last heartbeat. */
+  readonly stat: Stat | null;
 }
 
 /** The place of one attempt in one or more queues. */
@@ -87,15 +126,12 @@ export class Ticket {
   /** The queues that refused the ticket because of an ACL, a quota or a missing parent. */
   readonly refusedBy = new Set<string>();
   readonly queues: readonly string[];
-  /** The longest time for which a long round trip or a blocked event loop has prevented a renewal, in this or an earlier attempt. */
-  longestGapMs: number;
   readonly #zk: ZooKeeper;
   readonly #prefix: string;
   readonly #limitMs: number;
-  /** The ticket's node in each queue, once it is known. */
-  readonly #paths = new Map<string, string>();
-  /** The earlier ticket whose deletion this one awaits in each queue. */
-  readonly #awaitedPaths = new Map<string, string>();
+  readonly #history: TicketHistory;
+  /** The ticket's place in each queue, once it is known. */
+  readonly #places = new Map<string, Place>();
   /** The queues in which a search for dead tickets is in progress. */
   readonly #checkedQueues = new Set<string>();
   readonly #localReleases: (() => void)[] = [];
@@ -106,16 +142,22 @@ export class Ticket {
   #renewalTimer: Timer | undefined;
   #limitTimer: Timer | undefined;
   #needsDeletion = false;
+  #hasTurn = false;
+  /** The kinds of periodic requests that are in flight. */
+  readonly #inFlight = new Set<"renewal" | "heartbeat">();
+  #wasEvicted = false;
+  #isYoung = true;
+  #hasSeenOlderClient = false;
   #gapStart = { atMs: 0, connects: 0 };
 
   /** @param limitMs How long the ticket may stay at the head of its queues before it leaves them. */
-  constructor(zk: ZooKeeper, queues: readonly string[], limitMs: number, longestGapMs: number) {
+  constructor(zk: ZooKeeper, queues: readonly string[], limitMs: number, history: TicketHistory) {
     this.#zk = zk;
     this.queues = queues;
     this.#limitMs = limitMs;
-    this.longestGapMs = longestGapMs;
+    this.#history = history;
     const random = Buffer.from(zk.environment.random.bytes(8)).toString("hex");
-    this.#prefix = `${random}-${boundedLifetimeMs(2 * longestGapMs)}ms-`;
+    this.#prefix = `${random}${VERSION_TAG}${boundedLifetimeMs(2 * history.longestGapMs)}ms-`;
   }
 
   /**
@@ -141,14 +183,16 @@ export class Ticket {
     this.#joining = joining.catch(() => undefined).then(() => (this.#joining = undefined));
     const waitIn = async (queue: string): Promise<void> => {
       // The first listing is pipelined behind the creation of the ticket.
-      const [now, tickets] = await Promise.all([joining, this.#list(queue)]);
+      const [now, { tickets, stat }] = await Promise.all([joining, this.#list(queue)]);
       // This also runs if the caller has given up, so that the next caller finds no dead tickets.
-      if (tickets[0] !== this.#paths.get(queue)) this.#inBackground(queue, this.#check(queue, tickets[0], now));
-      await this.#waitIn(queue, tickets, waiting).catch((error) => this.#giveUp(queue, error));
+      const place = this.#places.get(queue) as Place;
+      if (tickets[0] !== place.path) this.#inBackground(queue, this.#check(queue, stat, tickets[0], now));
+      await this.#waitIn(queue, place, tickets, waiting).catch((error) => this.#giveUp(queue, error));
     };
     await deadline.wait(Promise.all(this.queues.map(waitIn)));
     waiting.check();
     this.#waiting = undefined;
+    this.#hasTurn = true;
     this.#limitTimer = zk.environment.clock.setTimer(this.#limitMs, () => this.leave());
   }
 
@@ -180,8 +224,11 @@ export class Ticket {
     try {
       const results: readonly unknown[] = await tx.commit(SEND_ONCE);
       const created = results.slice(0, queues.length) as { path: string }[];
-      for (const { path } of created) this.#paths.set(parentOf(path), path);
-      return results[2 * queues.length] as Stat;
+      const now = results[2 * queues.length] as Stat;
+      for (const { path } of created) {
+        this.#places.set(parentOf(path), { path, schedule: new RenewalSchedule(now.mzxid), isFar: false });
+      }
+      return now;
     } catch (error) {
       await Promise.all(creations);
       const queue = error instanceof RequestError ? queues[(error.index ?? 0) % queues.length] : undefined;
@@ -191,55 +238,82 @@ export class Ticket {
     }
   }
 
-  /** Returns the paths of a queue's tickets, oldest first. A queue that cannot be listed counts as empty. */
-  async #list(queue: string): Promise<string[]> {
+  /** Lists a queue. One that cannot be listed counts as empty. */
+  async #list(queue: string): Promise<Listing> {
     try {
-      return ticketPaths(queue, (await this.#zk.getChildren(queue, NO_TIMEOUT)).children);
+      const { children, stat } = await this.#zk.getChildren(queue, NO_TIMEOUT);
+      this.#hasSeenOlderClient ||= children.some((name) => !name.includes(VERSION_TAG));
+      return { tickets: ticketPaths(queue, children), stat };
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
-      return [];
+      return { tickets: [], stat: null };
     }
   }
 
-  async #waitIn(queue: string, firstListing: string[], deadline: Deadline): Promise<void> {
+  async #waitIn(queue: string, place: Place, firstListing: string[], deadline: Deadline): Promise<void> {
     let listing: string[] | undefined = firstListing;
     let previous: { reader: WatchingReader; isNext: boolean } | undefined;
     await until(this.#zk, deadline, async (reader) => {
+      place.isFar = false;
       if (previous?.isNext === true && previous.reader.firstEvent !== undefined) return true;
       for (;;) {
-        const tickets: string[] = listing ?? (await this.#list(queue));
+        const tickets: string[] = listing ?? (await this.#list(queue)).tickets;
         listing = undefined;
-        const position = tickets.indexOf(this.#paths.get(queue) ?? "");
-        // Watching two places ahead lets the next listing overlap with the predecessor's attempt.
-        const awaited = tickets[Math.max(0, position - 2)];
+        const position = tickets.indexOf(place.path);
+        this.#wasEvicted ||= position === -1;
+        const awaited = tickets[Math.max(0, position - WATCH_DISTANCE)];
         if (position <= 0 || awaited === undefined) return true;
         if (await reader.watchDeletion(awaited)) {
           previous = { reader, isNext: position === 1 };
-          this.#awaitedPaths.set(queue, awaited);
+          place.awaitedPath = awaited;
+          place.isFar = position > WATCH_DISTANCE;
           return undefined;
         }
-        if (position <= 2) listing = tickets.slice(1);
+        if (position <= WATCH_DISTANCE) listing = tickets.slice(1);
       }
     });
-    this.#awaitedPaths.delete(queue);
+    place.awaitedPath = undefined;
   }
 
   #scheduleRenewal(): void {
     const zk = this.#zk;
     this.#renewalTimer = zk.environment.clock.setTimer(RENEW_INTERVAL_MS, () => {
       this.#scheduleRenewal();
-      // The first renewal must wait for the ticket's path.
-      if (this.#joining !== undefined) return;
+      const kind = this.#hasTurn ? "heartbeat" : "renewal";
+      // The first renewal must wait for the ticket's path. Overlapping ones would add load to servers that are slow.
+      if (this.#joining !== undefined || this.#inFlight.has(kind)) return;
       this.#endGap();
       if (zk.state !== "connected") return;
-      for (const [queue, path] of this.#paths) {
-        const renew = async (): Promise<void> => {
-          const now = await zk.setData(path, null, SEND_ONCE);
-          await this.#check(queue, this.#awaitedPaths.get(queue), now);
-        };
-        this.#inBackground(queue, renew());
-      }
+      this.#inFlight.add(kind);
+      this.#isYoung = false;
+      const requests = [...this.#places].map(([queue, place]) =>
+        (kind === "heartbeat" ? this.#sendHeartbeat(queue, place) : this.#renew(queue, place)).catch((error) => {
+          this.#wasEvicted ||= error instanceof NoNodeError;
+          this.#giveUp(queue, error);
+        }),
+      );
+      void Promise.all(requests).finally(() => this.#inFlight.delete(kind));
     });
+  }
+
+  /** Also renews the ticket, for older clients. A writer whose ticket is gone thus sends no heartbeat. */
+  async #sendHeartbeat(queue: string, { path }: Place): Promise<void> {
+    await this.#zk.multi().setData(path, null).setData(queue, null).commit(SEND_ONCE);
+  }
+
+  /** Keeps the ticket alive in one queue, and looks for dead tickets if the heartbeats have stopped. */
+  async #renew(queue: string, place: Place): Promise<void> {
+    const zk = this.#zk;
+    const { path, schedule } = place;
+    const nowMs = (): number => zk.environment.clock.monotonicMs();
+    if (place.isFar && !this.#hasSeenOlderClient && this.#history.evictions < MAX_EVICTIONS) {
+      if (schedule.next(nowMs()) === "read") schedule.noteQueue(await zk.exists(queue, SEND_ONCE), nowMs());
+      if (schedule.next(nowMs()) !== "renew" || !this.#needsDeletion) return;
+    }
+    const [now, queueStat] = await Promise.all([zk.setData(path, null, SEND_ONCE), zk.exists(queue, SEND_ONCE)]);
+    schedule.noteRenewal(now, nowMs());
+    schedule.noteQueue(queueStat, nowMs());
+    this.#inBackground(queue, this.#check(queue, queueStat, place.awaitedPath, now));
   }
 
   #startGap(): void {
@@ -252,19 +326,25 @@ export class Ticket {
     this.#startGap();
     const gapMs = this.#gapStart.atMs - start.atMs;
     const wasConnected = this.#zk.state === "connected" && this.#gapStart.connects === start.connects;
-    if (wasConnected && gapMs < LIFETIME_MS.max) this.longestGapMs = Math.max(this.longestGapMs, gapMs);
+    if (!wasConnected || gapMs >= LIFETIME_MS.max) return;
+    this.#history.longestGapMs = Math.max(this.#history.longestGapMs, gapMs);
   }
 
   /** Deletes all dead tickets of a queue if the one at `suspectPath` is dead. */
-  async #check(queue: string, suspectPath: string | undefined, now: Stat): Promise<void> {
+  async #check(queue: string, queueStat: Stat | null, suspectPath: string | undefined, now: Stat): Promise<void> {
     if (suspectPath === undefined || this.#checkedQueues.has(queue)) return;
-    const isDeadAt = async (path: string): Promise<boolean> =>
-      isDead(path, await this.#zk.exists(path, SEND_ONCE), now);
+    const isDead = async (path: string, marginMs: number): Promise<boolean> => {
+      const lifetimeMs = lifetimeMsOf(path);
+      if (!isOlderThan(lifetimeMs, queueStat, now)) return false;
+      return isOlderThan(lifetimeMs - marginMs, await this.#zk.exists(path, SEND_ONCE), now);
+    };
     this.#checkedQueues.add(queue);
     try {
-      if (!(await isDeadAt(suspectPath))) return;
-      const tickets = await this.#list(queue);
-      const areDead = await Promise.all(tickets.map(isDeadAt));
+      if (!(await isDead(suspectPath, 0))) return;
+      const { tickets } = await this.#list(queue);
+      // Writers that died together made their last renewals up to one interval apart. A ticket that is spared now would
+      // get a whole new lifetime from the next heartbeat.
+      const areDead = await Promise.all(tickets.map((path) => isDead(path, RENEW_INTERVAL_MS)));
       const deadTickets = tickets.filter((_, index) => areDead[index]);
       await this.#delete(queue, deadTickets);
     } finally {
@@ -298,14 +378,19 @@ export class Ticket {
     }
     if (this.#needsDeletion) {
       this.#endGap();
-      for (const queue of this.queues) retry(this.#zk, () => this.#leave(queue)).catch(ignoring(RequestError));
+      if (this.#wasEvicted) this.#history.evictions++;
+      for (const queue of this.queues) {
+        // If this ticket is too young for a renewal, so are all later ones, and they need no heartbeat.
+        if (this.#hasTurn && !this.#isYoung) this.#zk.setData(queue, null, SEND_ONCE).catch(ignoring(RequestError));
+        retry(this.#zk, () => this.#leave(queue)).catch(ignoring(RequestError));
+      }
     }
     this.#needsDeletion = false;
     for (const release of this.#localReleases.splice(0)) release();
   }
 
   async #leave(queue: string): Promise<void> {
-    const path = this.#paths.get(queue) ?? (await this.#find(queue));
+    const path = this.#places.get(queue)?.path ?? (await this.#find(queue));
     await this.#delete(queue, path === undefined ? [] : [path]);
   }
 
