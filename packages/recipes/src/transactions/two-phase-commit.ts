@@ -20,10 +20,12 @@ import {
   copyAcl,
   Deadline,
   markMayHaveHappened,
+  NO_TIMEOUT,
   type OptionNames,
   parentOf,
   pathProblem,
   registerErrors,
+  retryIgnoringNoNode,
   withDeadline,
 } from "@vivarium/client/internal";
 import { checkAcl, checkRecipeArguments, describeValue } from "../core/arguments.ts";
@@ -247,25 +249,37 @@ export class TwoPhaseCommit<T = unknown> {
 
   async #parse({ data }: GetDataResult): Promise<Proposal> {
     const proposal = (await json<Proposal>().decode(data, this.path)) as Partial<Proposal> | null;
-    if (!Array.isArray(proposal?.sites)) {
-      throw new CodecError(this.path, "not a proposal: the list of sites is missing; check the path");
+    if (!(Array.isArray(proposal?.sites) && proposal.sites.every(isSiteName))) {
+      throw new CodecError(this.path, "not a proposal: the list of sites is missing or invalid; check the path");
     }
     return proposal as Proposal;
   }
 
   /** Waits until all sites have voted or a decision exists, and returns the final decision. */
   async #decide(deadline: Deadline): Promise<CommitDecision> {
+    const { path } = this;
+    const zk = this.#zk;
     const evaluate = async (reader: WatchingReader): Promise<CommitDecision | undefined> => {
-      const node = await reader.data(this.path);
-      if (node === null) throw this.#noProposalError();
-      const proposal = await this.#parse(node);
-      const children = new Set(await reader.children(this.path));
-      // Recording "abort" then has no effect, and returns the existing decision.
-      if (children.has("decision")) return "abort";
-      return proposal.sites.every((site) => children.has(`yes-${site}`)) ? "commit" : undefined;
+      for (;;) {
+        const [node, decision, listing] = await Promise.all([
+          reader.data(path),
+          reader.stat(childPath(path, "decision")),
+          retryIgnoringNoNode(zk, () => zk.getChildren(path, NO_TIMEOUT), deadline),
+        ]);
+        if (node === null || listing === null) throw this.#noProposalError();
+        const { sites } = await this.#parse(node);
+        // Recording "abort" then has no effect, and returns the existing decision.
+        if (decision !== null) return "abort";
+        const children = new Set(listing.children);
+        const missing = sites.filter((site) => !children.has(`yes-${site}`));
+        if (missing.length === 0) return "commit";
+        // A watch on the children would wake every site at every vote. Half of the missing votes precede a random one.
+        const awaited = missing[zk.environment.random.int(missing.length)];
+        if ((await reader.stat(childPath(path, `yes-${awaited}`))) === null) return undefined;
+      }
     };
     try {
-      return await this.#recordDecision(await until(this.#zk, deadline, evaluate), deadline);
+      return await this.#recordDecision(await until(zk, deadline, evaluate), deadline);
     } catch (error) {
       if (error instanceof SessionExpiredError) throw markMayHaveHappened(error);
       if (!(error instanceof AbortError || error instanceof RequestTimeoutError)) throw error;
