@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as recipes from "../index.ts";
+import { readPage, unexplainedCosts } from "./cost/cost-checks.ts";
+import { WORKLOADS } from "./cost/workloads.ts";
 import { ENTRIES } from "./entries/index.ts";
 import { WAIT_AFTER_KILL } from "./neighbours/killed-contender.ts";
 import { findOmissions, readDeclarations } from "./public-api.ts";
@@ -20,6 +22,22 @@ test("every entry has a busy task for the fault sweep", () => {
 test("every recipe states how long a killed contender may delay the others", () => {
   const names = new Set(ENTRIES.map(({ name }) => name.split(" ")[0]));
   assert.deepEqual(new Set(Object.keys(WAIT_AFTER_KILL)), names);
+});
+
+test("every recipe has a cost check", () => {
+  const names = new Set(ENTRIES.map(({ name }) => name.split(" ")[0]));
+  assert.deepEqual(new Set(Object.keys(WORKLOADS)), names);
+});
+
+test("every cost that may grow is explained on the recipe's own page", () => {
+  for (const [name, workload] of Object.entries(WORKLOADS)) {
+    const { page, grows = [] } = workload;
+    if (grows.length === 0) continue;
+    const text = readPage(workload);
+    assert.ok(text.includes(name), `${page}.md is not the page of ${name}`);
+    const example = "Requests grow with the number of …, because …";
+    assert.deepEqual(unexplainedCosts(text, grows), [], `${page}.md needs a sentence such as "${example}"`);
+  }
 });
 
 test("a recipe or function without an entry is detected", () => {

@@ -7,6 +7,7 @@ type Connection = ReturnType<Network["connect"]>;
 
 /** A port on which no server listens. */
 const CLOSED_PORT = 1;
+const NOTIFICATION_XID = -1;
 
 /** A client whose timers, session listeners, warnings and replies are recorded, and whose replies can be dropped. */
 export class ObservedClient {
@@ -18,6 +19,8 @@ export class ObservedClient {
   sessionListeners = 0;
   /** The number of replies to requests so far, excluding pings and watch notifications. */
   replies = 0;
+  /** The number of watch notifications so far. */
+  watchEvents = 0;
   /** While true, new connections are refused. */
   isPartitioned = false;
   /** Called before each reply is delivered. If it returns "drop", the connection is closed instead. */
@@ -105,6 +108,7 @@ export class ObservedClient {
       for (let at = 0; at < chunk.length; at += 4 + view.getInt32(at)) {
         // The first packet is the ConnectResponse. Pings and notifications have negative xids.
         const isReply = isEstablished && view.getInt32(at + 4) > 0;
+        if (isEstablished && view.getInt32(at + 4) === NOTIFICATION_XID) this.watchEvents++;
         isEstablished = true;
         if (!isReply) continue;
         if (++this.replies === this.#maxReplies) queueMicrotask(() => void this.zk.close());

@@ -287,7 +287,8 @@ export async function runCheck(entry: AnyEntry, check: Check): Promise<void> {
   const unhandled: unknown[] = [];
   const runnerListeners = process.listeners("unhandledRejection");
   process.removeAllListeners("unhandledRejection").on("unhandledRejection", (error) => unhandled.push(error));
-  const server = await TestServer.start({ time: "virtual", settings: { extendedTypesEnabled: true } });
+  const settings = { extendedTypesEnabled: true, maxClientCnxns: 0 };
+  const server = await TestServer.start({ time: "virtual", settings });
   const scenario = new Scenario(entry, server);
   try {
     await server.seed({ [PARENT.slice(1)]: null });

@@ -23,3 +23,8 @@ export const ENTRIES: readonly AnyEntry[] = [
   ...QUEUES,
   ...TRANSACTIONS,
 ];
+
+/** The first entry of each recipe, for the checks whose load is the same for all variants. */
+export const ONE_ENTRY_PER_RECIPE: readonly AnyEntry[] = ENTRIES.filter(
+  (entry) => entry === ENTRIES.find(({ name }) => name.split(" ")[0] === entry.name.split(" ")[0]),
+);
