@@ -84,8 +84,8 @@ export interface Connection {
 
   /**
    * Sends `bytes`, which must not change until they have been sent. Returns false to signal backpressure: the caller
-   * should stop writing until `onDrain`. Do not write before `onConnect`. Does nothing after `end`, `destroy` or a
-   * connection failure.
+   * should stop writing until `onDrain`. With TLS, do not write before `onConnect`. Does nothing after `end`, `destroy`
+   * or a connection failure.
    */
   write(bytes: Uint8Array): boolean;
   /** Suspends `onData` until `resume`, which applies backpressure to the peer. */

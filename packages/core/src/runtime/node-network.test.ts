@@ -50,6 +50,25 @@ test("a host name is resolved, and an unknown name is reported as an error", asy
   await listener.close();
 });
 
+test("writes and an end before onConnect reach the peer in order", async (t) => {
+  const network = new NodeNetwork();
+  const received: number[] = [];
+  const listener = await network.listen({ host: "127.0.0.1", port: 0 }, (peer) => {
+    peer.onData = (chunk) => received.push(...chunk);
+  });
+  t.after(() => listener.close());
+  const connection = network.connect({ host: "127.0.0.1", port: listener.port });
+  connection.write(Uint8Array.of(1));
+  connection.write(Uint8Array.of(2));
+  connection.end();
+  connection.onConnect = () => {
+    connection.write(Uint8Array.of(3));
+    connection.end();
+  };
+  await new Promise((resolve) => (connection.onClose = resolve));
+  assert.deepEqual(received, [1, 2]);
+});
+
 test("a TLS connection uses localAddress, and times out if the handshake gets no response", async (t) => {
   // Only Linux has more than one loopback address by default.
   const localAddress = process.platform === "linux" ? "127.0.0.2" : "127.0.0.1";

@@ -295,6 +295,8 @@ class NodeConnection implements Connection {
   /** The outermost socket. It is null until an outgoing connection has reached its peer. */
   #socket: net.Socket | null;
   #abortDial: ((reason?: Error) => void) | null = null;
+  /** The calls of `write` and `end` that wait for the socket of an outgoing TCP connection. */
+  #deferred: (() => void)[] | null = null;
   /** The TCP socket under TLS, after `startTls`. */
   #plain: net.Socket | null = null;
   #transport: TlsLayer["transport"] | null = null;
@@ -312,7 +314,12 @@ class NodeConnection implements Connection {
 
   /** Opens the socket of an outgoing TCP connection. */
   connectTcp(open: AddressRace<net.Socket>["open"], timeoutMs: number | undefined): void {
-    this.#dial(open, timeoutMs, (_socket, onReady) => onReady());
+    const deferred: (() => void)[] = [];
+    this.#deferred = deferred;
+    this.#dial(open, timeoutMs, (_socket, onReady) => {
+      for (const call of deferred.splice(0)) call();
+      onReady();
+    });
   }
 
   /** Opens the socket of an outgoing TLS connection. The timeout includes the handshake. */
@@ -453,9 +460,17 @@ class NodeConnection implements Connection {
    */
   write(bytes: Uint8Array): boolean {
     const socket = this.#socket;
-    if (socket === null || !socket.writable) return false;
+    if (socket === null) return this.#deferWrite(bytes);
+    if (!socket.writable) return false;
     const isReadLater = this.#isSecure && (socket.writableLength > 0 || socket.connecting);
     return socket.write(isReadLater ? Uint8Array.prototype.slice.call(bytes) : bytes);
+  }
+
+  #deferWrite(bytes: Uint8Array): boolean {
+    if (this.#deferred === null || this.#isDestroyed) return false;
+    const copy = Uint8Array.from(bytes);
+    this.#deferred.push(() => this.write(copy));
+    return true;
   }
 
   pause(): void {
@@ -471,6 +486,7 @@ class NodeConnection implements Connection {
   }
 
   end(): void {
+    if (this.#socket === null) this.#deferred?.push(() => this.end());
     // Calling `end` on a closed socket would create an unused error with a costly stack trace.
     if (this.#socket?.writable) this.#socket.end();
   }
