@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 const FAKE = `
   mock.timers.enable({ apis: ["setTimeout", "setInterval", "setImmediate", "Date"] });
   mock.method(globalThis, "queueMicrotask", () => undefined);
+  mock.method(performance, "now", () => fakeMs);
   Object.defineProperty(globalThis, "performance", { value: { now: () => fakeMs } });`;
 const IMPORT = `const { TestServer } = await import(${JSON.stringify(new URL("./index.js", import.meta.url).href)});`;
 const CALLS = `

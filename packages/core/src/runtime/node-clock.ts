@@ -1,12 +1,11 @@
-import { performance } from "node:perf_hooks";
 import { acceptPriority } from "./accept-priority.ts";
 import type { Clock, Timer, TimerOptions } from "./clock.ts";
-import { everyTurn, systemNow, systemTimers } from "./system-timers.ts";
+import { everyTurn, systemMonotonicMs, systemNow, systemTimers } from "./system-timers.ts";
 
 /** The operating system's clock and Node.js timers. Fake timers do not affect them. */
 export class NodeClock implements Clock {
   monotonicMs(): number {
-    return performance.now();
+    return systemMonotonicMs();
   }
 
   wallMs(): number {

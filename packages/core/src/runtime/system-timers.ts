@@ -1,7 +1,8 @@
 /**
- * The timers and the wall clock of Node.js, even while an application's tests have replaced them with the fake timers of Jest, Sinon or
+ * The timers and clocks of Node.js, even while an application's tests have replaced them with the fake timers of Jest, Sinon or
  * `node:test`. A session lives in real time, so its requests, pings and reconnections must not wait for a fake clock.
  */
+import { performance } from "node:perf_hooks";
 import timers from "node:timers";
 import { scheduler } from "node:timers/promises";
 
@@ -29,6 +30,14 @@ function builtInDate(): DateConstructor {
 
 /** The original `Date.now`. The client would take a fake clock that advances for a sleep of the machine. */
 export const systemNow: () => number = builtInDate().now;
+
+const builtInMonotonicNow: () => number = Object.getPrototypeOf(performance).now ?? performance.now;
+
+/** `performance.now()`. Fake timers replace the global `performance`, and Sinon's then also override the module's `now`. */
+export function systemMonotonicMs(): number {
+  const isFake = performance.now !== builtInMonotonicNow && globalThis.performance !== performance;
+  return isFake ? builtInMonotonicNow.call(performance) : performance.now();
+}
 
 /** Returns the original timer functions, or the current ones if they have been replaced ever since the import. */
 export function systemTimers(): Timers {
