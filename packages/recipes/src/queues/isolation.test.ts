@@ -271,3 +271,25 @@ recipeTest("a worker that ends before its job does not block the next worker", a
   }
   assert.deepEqual(jobs, ["suspect", "suspect"]);
 });
+
+for (const end of ["close", "expiry"] as const) {
+  recipeTest(`a worker that waits for a job that runs alone ends at once on ${end}`, async (context) => {
+    await interrupt(context, ["suspect"], 2);
+    await context.advance(MINUTE_MS);
+    const zk = await context.connect({ onSessionEvent: () => undefined });
+    const shutdown = new AbortController();
+    let outcome = "running";
+    const running = new Queue(zk, "/q", OPTIONS)
+      .run(() => new Promise(() => undefined), { concurrency: 2, signal: shutdown.signal, drainTimeoutMs: 0 })
+      .catch((error: Error) => (outcome = error.name));
+    await context.advance(1000);
+    await fill(context, ["job"]);
+    await context.advance(1000);
+    await (end === "close" ? zk.close() : context.server.expireSession(zk));
+    await context.advance(5000);
+    const outcomeBeforeShutdown = outcome;
+    shutdown.abort();
+    await context.server.advanceUntil(running);
+    assert.equal(outcomeBeforeShutdown, end === "close" ? "ClosedError" : "SessionExpiredError");
+  });
+}

@@ -1,4 +1,4 @@
-import { type Deadline, withDeadline } from "@vivarium/client/internal";
+import { type Deadline, isClientTerminated, sessionEventWhere, withDeadline } from "@vivarium/client/internal";
 import { perClient } from "../core/per-client.ts";
 import { until } from "../core/until.ts";
 import { type Entry, REPEATED_CRASHES } from "./entry-names.ts";
@@ -39,8 +39,13 @@ export class Isolation<T> {
    * @returns A function to call when the job has ended, or null if the worker should continue with another entry.
    */
   async admit(store: EntryStore<T>, entry: Entry, deadline: Deadline): Promise<(() => void) | null> {
+    const { zk } = this.#settings;
+    // No job can start on a terminated client. The attempt to lock the entry reports that, which ends the worker.
+    if (isClientTerminated(zk)) return () => undefined;
+    const [terminated, stopListening] = sessionEventWhere(zk, () => isClientTerminated(zk));
     const watch = this.#mustRunAlone(entry) ? new AbortController() : undefined;
     const taken = watch && this.#untilTaken(store, entry, watch.signal);
+    const interruptions = [terminated.then(() => true), ...(taken ? [taken] : [])];
     const tickets: GateTicket[] = [];
     const leave = (): void => {
       for (const ticket of tickets) ticket.leave();
@@ -49,7 +54,7 @@ export class Isolation<T> {
       for (const gate of this.#gates) {
         const ticket = gate.enter(taken !== undefined);
         tickets.push(ticket);
-        if (await deadline.wait(taken ? Promise.race([ticket.isAdmitted, taken]) : ticket.isAdmitted)) continue;
+        if (await deadline.wait(Promise.race([ticket.isAdmitted, ...interruptions]))) continue;
         leave();
         this.#settings.skipped.postpone(store.pathOf(entry));
         return null;
@@ -59,6 +64,7 @@ export class Isolation<T> {
       leave();
       throw error;
     } finally {
+      stopListening();
       watch?.abort();
     }
   }
