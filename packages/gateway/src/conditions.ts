@@ -1,5 +1,5 @@
 /**
- * Conditional requests (If-Match and If-None-Match) as compare-and-set. An ETag holds the znode's mzxid and data
+ * Conditional requests (If-Match and If-None-Match) as compare-and-set. An ETag starts with the znode's mzxid and data
  * version. The server compares only the version, so the gateway first compares the mzxid to detect a znode that was
  * deleted and recreated.
  */
@@ -9,11 +9,11 @@ import { Problem } from "./problem.ts";
 
 const ANY_VERSION = -1;
 
-/** Whether one of the listed ETags matches the znode. Weak ETags match too, because compressing proxies weaken them. */
-export function matchesEtag(ifNoneMatch: string | undefined, stat: Stat): boolean {
+/** Whether one of the listed ETags is `etag`. Weak ETags match too, because compressing proxies weaken them. */
+export function matchesEtag(ifNoneMatch: string | undefined, etag: string): boolean {
   if (ifNoneMatch === undefined) return false;
   const tags = ifNoneMatch.split(",").map((tag) => tag.trim().replace(/^W\//, ""));
-  return tags.includes("*") || tags.includes(etagOf(stat));
+  return tags.includes("*") || tags.includes(etag);
 }
 
 /**
@@ -58,14 +58,16 @@ export async function ifAbsent<T>(zk: ZooKeeper, path: string, write: () => Prom
 
 async function versionOf(zk: ZooKeeper, path: string, ifMatch: string): Promise<number> {
   if (ifMatch === "*") return ANY_VERSION;
-  const version = /^(?:W\/)?"\d+\.(-?\d+)"$/.exec(ifMatch)?.[1];
+  // The hash is ignored, so that a change of the children or of the ACL is no conflict.
+  const [, mzxid, version] = /^(?:W\/)?"(\d+)\.(-?\d+)(?:\.[0-9a-f]+)?"$/.exec(ifMatch) ?? [];
   if (version === undefined) {
     throw new Problem(412, `If-Match ${ifMatch} is not a valid ETag: send the one returned with the node.`);
   }
-  if (matchesEtag(ifMatch, await requireStat(zk, path))) return Number(version);
+  const matches = (stat: Stat) => String(stat.mzxid) === mzxid && String(stat.version) === version;
+  if (matches(await requireStat(zk, path))) return Number(version);
   // This server may lag behind the server that produced the ETag.
   await zk.sync(path);
-  if (matchesEtag(ifMatch, await requireStat(zk, path))) return Number(version);
+  if (matches(await requireStat(zk, path))) return Number(version);
   throw await preconditionFailed(zk, path);
 }
 

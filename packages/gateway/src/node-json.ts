@@ -1,12 +1,23 @@
 /** The HTTP representation of a znode: its Stat as a header or as JSON, and its data as text or Base64 within JSON. */
+
 import { isUtf8 } from "node:buffer";
+import { createHash } from "node:crypto";
 import type { Stat } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "./problem.ts";
 
-/** Returns an ETag that changes with every data change, and when the znode is deleted and recreated. */
-export function etagOf({ mzxid, version }: Stat): string {
-  return `"${mzxid}.${version}"`;
+const ETAG_HASH_DIGITS = 16;
+
+/**
+ * Returns the ETag of a znode as `"MZXID.VERSION.HASH"`. A conditional write compares the first two parts, which identify
+ * the data. A cache also needs the hash, because each response contains the whole Stat.
+ * @param variant whatever else distinguishes the response from the raw data with this Stat
+ */
+export function etagOf(stat: Stat, variant = ""): string {
+  const hash = createHash("sha256")
+    .update(`${statText(stat)} ${variant}`)
+    .digest("hex");
+  return `"${stat.mzxid}.${stat.version}.${hash.slice(0, ETAG_HASH_DIGITS)}"`;
 }
 
 /** Returns the ETag and `Znode-Stat` headers. `Znode-Stat` is a structured-field dictionary (RFC 9651). */

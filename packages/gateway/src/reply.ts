@@ -11,7 +11,7 @@ export type JsonOf<Schema extends z.ZodType> = DeepReadonly<z.output<Schema>>;
 /** An HTTP response as plain data. Creating a Fetch API `Response` would cost more than the rest of a read. */
 export interface Reply<Json = object> {
   readonly status: number;
-  /** Header names are in lowercase. */
+  /** Header names are in lowercase. The default of `cache-control` is `no-store`. */
   readonly headers?: ReplyHeaders;
   /** The Content-Security-Policy. The default forbids all active content. */
   readonly policy?: string;

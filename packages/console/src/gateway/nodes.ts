@@ -10,7 +10,7 @@ export type { Stat };
 export interface Node {
   readonly path: string;
   readonly stat: Stat;
-  /** The ETag of this version of the znode. Pass it to {@link writeNode} for a conditional write. */
+  /** The ETag for {@link writeNode}. It changes with the whole Stat, so use `stat.mzxid` to detect a change of the data. */
   readonly etag: string;
   /** Null for a node without data. */
   readonly data: Uint8Array | null;
@@ -83,7 +83,7 @@ export async function readNode(path: string, signal?: AbortSignal): Promise<Node
   return { path, stat, etag: response.headers.get("etag") ?? "", data: bytesOf(encoded) };
 }
 
-/** Sets the data of a znode. Fails with BADVERSION if the znode no longer matches `etag`. */
+/** Sets the data of a znode. Fails with BADVERSION if the data has changed since the read that returned `etag`. */
 export async function writeNode(path: string, bytes: Uint8Array, etag: string): Promise<void> {
   await request("PUT", endpointUrl("nodes", path), { bytes, headers: { "if-match": etag } });
 }

@@ -78,7 +78,7 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
   const savedText = useMemo(() => toText(data, format), [data, format]);
   // Only the view is pretty-printed. Editing starts from the stored text, so saving keeps its whitespace.
   const shownText = useMemo(() => prettyPrint(savedText, format) ?? savedText, [savedText, format]);
-  const isStale = draft !== undefined && draft.from.etag !== node.etag;
+  const isStale = draft !== undefined && draft.from.stat.mzxid !== node.stat.mzxid;
   const problem = useSyntaxError(draft);
   // Text can resemble a format by chance, so a detected format only warns. Invalid hex has no bytes to save.
   const isStrict = format === chosenFormat || hasFixedRows(format);
@@ -170,7 +170,7 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
       >
         {failure !== undefined && <FailureDetails {...failure} />}
         <TextArea
-          name={[node.path, format, draft?.revision ?? node.etag, showsDiff].join(" ")}
+          name={[node.path, format, draft?.revision ?? node.stat.mzxid, showsDiff].join(" ")}
           text={draft?.text ?? shownText}
           format={format}
           isEditable={draft !== undefined}

@@ -41,7 +41,7 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
       setHistory(error as Error);
     }
   };
-  useEffect(() => void load(), [path, node?.etag]);
+  useEffect(() => void load(), [path, node?.stat.mzxid]);
   useRetry(history, load);
   const acl = history instanceof Error ? undefined : history?.changes.findLast((change) => change.acl)?.acl;
   return (
@@ -174,7 +174,7 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
         )}
       </header>
       <TextArea
-        name={[path, change.zxid, node?.etag].join(" ")}
+        name={[path, change.zxid, node?.stat.mzxid].join(" ")}
         text={text}
         format={format}
         isEditable={false}

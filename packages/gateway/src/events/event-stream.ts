@@ -8,7 +8,7 @@ import type { EventReader } from "./event-reader.ts";
 const RETRY = Buffer.from("retry: 3000\n");
 /** A comment line, which keeps proxies and clients from closing an idle stream. */
 const HEARTBEAT = Buffer.from(":\n\n");
-const HEADERS = { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no" };
+const HEADERS = { "content-type": "text/event-stream", "x-accel-buffering": "no" };
 
 /** The budget and client that a stream's unsent events are charged to. */
 interface ChargeTarget {

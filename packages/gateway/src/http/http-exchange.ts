@@ -119,6 +119,8 @@ export class HttpExchange {
     const sizeBytes = sizeOf(body);
     if (sizeBytes > SMALL_BYTES) outgoing.setTimeout(STALLED_MS);
     const lines = ["x-content-type-options", "nosniff", "content-security-policy", policy];
+    // Without this header, a cache may guess how long a response is fresh, and may give it to other callers.
+    if (headers?.["cache-control"] === undefined) lines.push("cache-control", "no-store");
     for (const name in headers) lines.push(name, headers[name] as string);
     for (const name in extraHeaders) lines.push(name, extraHeaders[name] as string);
     if (stream === undefined && status !== 204 && status !== 304) lines.push("content-length", String(sizeBytes));

@@ -19,12 +19,14 @@ export const Entry = z.strictObject({
 export const Entries = stoppingEarly(z.array(Entry).min(1));
 export const AclList = z.strictObject({ acl: Entries });
 
+const isMasked = ({ scheme, id }: z.output<typeof Entry>): boolean => scheme === "digest" && id.endsWith(":x");
+
 /**
  * Converts the entries of a request to an ACL.
  * @throws Problem 422 for a masked password hash, which would lock its user out
  */
 export function aclOf(entries: readonly z.output<typeof Entry>[]): ACL[] {
-  if (entries.some(({ scheme, id }) => scheme === "digest" && id.endsWith(":x"))) {
+  if (entries.some(isMasked)) {
     const detail =
       "The ACL has a masked password hash (USER:x), which no password matches. Read the ACL with the admin permission to get the real hash.";
     throw new Problem(422, detail, { members: { code: "INVALIDACL" } });
@@ -33,7 +35,9 @@ export function aclOf(entries: readonly z.output<typeof Entry>[]): ACL[] {
 }
 
 /** Returns an ETag that changes with the ACL, and when the znode is recreated. It never equals an ETag of the data. */
-const aclEtagOf = ({ czxid, aversion }: Stat): string => `"${czxid}-${aversion}"`;
+const aclEtagOf = ({ czxid, aversion }: Stat, suffix = ""): string => `"${czxid}-${aversion}${suffix}"`;
+/** Distinguishes the response with masked password hashes. A write ignores it. */
+const MASKED = ".masked";
 
 export const aclJson = (entries: readonly ACL[]): z.output<typeof Entry>[] =>
   entries.map(({ perms, id }) => ({ scheme: id.scheme ?? "", id: id.id ?? "", perms: lettersOf(perms) }));
@@ -52,7 +56,8 @@ const read = route({
   },
   async run({ zk, path, query }) {
     const { acl: entries, stat } = await zk.getACL(path, consistencyOf(query));
-    return jsonReply({ acl: aclJson(entries) }, 200, { etag: aclEtagOf(stat) });
+    const json = aclJson(entries);
+    return jsonReply({ acl: json }, 200, { etag: aclEtagOf(stat, json.some(isMasked) ? MASKED : "") });
   },
 });
 
@@ -63,7 +68,10 @@ const write = route({
   summary: "Replace the ACL of a node",
   body: AclList,
   headers: {
-    "If-Match": { doc: "The expected ETag of the ACL. A mismatch fails with 412.", pattern: '^("\\d+-\\d+"|\\*)$' },
+    "If-Match": {
+      doc: "The expected ETag of the ACL. A mismatch fails with 412.",
+      pattern: '^("\\d+-\\d+(\\.masked)?"|\\*)$',
+    },
   },
   responses: { 204: { doc: "Replaced." } },
   async run({ zk, path, body, header }) {
@@ -77,7 +85,7 @@ async function versionOf(zk: ZooKeeper, path: string, ifMatch: string | undefine
   if (ifMatch === undefined || ifMatch === "*") return -1;
   const { stat } = await zk.getACL(path, { linearizable: true });
   const etag = aclEtagOf(stat);
-  if (ifMatch.replace(/^W\//, "") === etag) return stat.aversion;
+  if ([etag, aclEtagOf(stat, MASKED)].includes(ifMatch.replace(/^W\//, ""))) return stat.aversion;
   throw new Problem(412, `The ACL of ${path} has the ETag ${etag}, not ${ifMatch}. Read it again.`, {
     members: { code: "BADVERSION", path },
     headers: { etag },

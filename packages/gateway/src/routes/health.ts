@@ -22,7 +22,7 @@ export const health = route({
       () => true,
       () => zk.state === "authFailed",
     );
-    if (isConnected) return jsonReply({ ok: true as const }, 200, { "cache-control": "no-store" });
+    if (isConnected) return jsonReply({ ok: true as const });
     const detail = "The gateway is not connected to a server. Check that the servers are running and have a quorum.";
     throw new Problem(503, detail, { members: { ok: false }, headers: { "retry-after": "1" } });
   },

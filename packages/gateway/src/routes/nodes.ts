@@ -1,4 +1,5 @@
 import { type CreateResult, NodeExistsError, NoNodeError, type Stat, type ZooKeeper } from "@vivarium/client";
+import { QUOTA_PATH } from "@vivarium/core/protocol";
 import { z } from "zod";
 import { ifAbsent, ifMatches, isCreateOnly, matchesEtag } from "../conditions.ts";
 import { dataJson, etagOf, type NodeResponse, statHeaders, statJson, statText } from "../node-json.ts";
@@ -10,8 +11,8 @@ import { kind, MAX_TTL_MS, modeOf } from "./node-modes.ts";
 
 const address = "/v1/nodes";
 const ifMatch = {
-  doc: "The expected ETag of the node, or * for any. A mismatch fails with 412 and returns the current Stat.",
-  pattern: '^("\\d+\\.\\d+"|\\*)$',
+  doc: "The expected ETag of the node, or * for any. If the data has changed since, the write fails with 412 and returns the current Stat.",
+  pattern: '^("\\d+\\.\\d+(\\.[0-9a-f]+)?"|\\*)$',
 };
 const createParameters = {
   kind,
@@ -42,14 +43,16 @@ const read = route({
   async run({ zk, path, query, header }) {
     const { data, stat } = await zk.getData(path, consistencyOf(query));
     const wantsJson = header("accept")?.includes("application/json") === true;
+    // The server updates the usage of a quota without changing the Stat.
+    const usage = path.startsWith(QUOTA_PATH) ? (data?.toString("latin1") ?? "") : "";
     const headers = {
       "content-type": wantsJson ? "application/json" : "application/octet-stream",
-      etag: etagOf(stat),
+      etag: etagOf(stat, wantsJson ? `json ${usage}` : usage),
       "znode-stat": statText(stat),
       "cache-control": "no-cache",
       vary: "accept",
     };
-    if (matchesEtag(header("if-none-match"), stat)) return { status: 304, headers };
+    if (matchesEtag(header("if-none-match"), headers.etag)) return { status: 304, headers };
     if (!wantsJson) return { status: 200, headers, body: data };
     const json: JsonOf<typeof NodeResponse> = { path, stat: statJson(stat), ...dataJson(data) };
     return { status: 200, headers, json };

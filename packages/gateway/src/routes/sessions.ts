@@ -30,7 +30,7 @@ const open = route({
       () => accounts.openDedicated(authorization, caller, timeoutMs),
       timeoutMs,
     );
-    return jsonReply({ id, timeoutMs }, 201, { location: `${address}/${id}`, "cache-control": "no-store" });
+    return jsonReply({ id, timeoutMs }, 201, { location: `${address}/${id}` });
   },
 });
 

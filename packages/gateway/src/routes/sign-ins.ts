@@ -15,7 +15,6 @@ export const SignInStatus = z.object({
 
 /** How long to wait for a connecting session before reporting it as disconnected. */
 const CONNECT_TIMEOUT_MS = 1500;
-const NO_STORE = { "cache-control": "no-store" };
 
 const getStatus = route({
   method: "GET",
@@ -32,7 +31,7 @@ const getStatus = route({
     const user = signIns.find(cookies)?.user ?? null;
     const certificate = caller.security?.certificate?.subject ?? null;
     const { isWritable = false, ensembles = [] } = console ?? {};
-    return jsonReply({ user, certificate, isConnected, isWritable, ensembles }, 200, NO_STORE);
+    return jsonReply({ user, certificate, isConnected, isWritable, ensembles });
   },
 });
 
@@ -60,7 +59,7 @@ const signIn = route({
         : `Basic ${Buffer.from(`${body.user}:${body.password}`).toString("base64")}`;
     const user = "token" in body ? await tokenUserOf(accounts.of(authorization, caller).zk) : body.user;
     const cookie = signIns.open(exchange.client, { user, authorization }, caller.isSecure);
-    return { status: 204, headers: { "set-cookie": cookie, ...NO_STORE } };
+    return { status: 204, headers: { "set-cookie": cookie } };
   },
 });
 
@@ -78,7 +77,7 @@ const signOut = route({
   summary: "Sign out",
   responses: { 204: { doc: "The sign-in and its cookie are removed." } },
   async run({ signIns, cookies }) {
-    return { status: 204, headers: { "set-cookie": signIns.close(cookies), ...NO_STORE } };
+    return { status: 204, headers: { "set-cookie": signIns.close(cookies) } };
   },
 });
 
