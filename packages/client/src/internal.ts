@@ -1,6 +1,6 @@
 /** Helpers shared with the other Vivarium packages. They are not public API and may change in any release. */
 export { ADVICE, errorMessage } from "@vivarium/core/base";
-export { parentOf, pathProblem } from "@vivarium/core/protocol";
+export { isMarker, parentOf, pathProblem } from "@vivarium/core/protocol";
 export { digestId } from "./acl.ts";
 export { bindToCaller, CallerContext, runDetached } from "./caller-context.ts";
 export { parseConnectString } from "./connect-string.ts";

@@ -94,7 +94,8 @@ export const dataSteps = {
 
     const path = new URL(page.url()).hash.slice("#/nodes".length);
     const original = await read(gateway, path);
-    await put(gateway, path, "overwritten");
+    // After a single write, the item would look as if a consumer had taken it.
+    for (let writes = 0; writes < 2; writes++) await put(gateway, path, "overwritten");
     await region(page, "Data").getByText("overwritten").waitFor();
     await signIn(page, { User: "anna", Password: "pass" });
     await button(page, "History").click();
@@ -103,6 +104,18 @@ export const dataSteps = {
     await button(page, "Restore this version").click();
     await page.getByText("identical to the current data").waitFor();
     assert.equal(await read(gateway, path), original);
+  },
+
+  async "a node's Stat is not taken from the browser's cache, and a new child is no conflict"({ page, gateway }) {
+    await put(gateway, "/cached", "old");
+    await open(page, gateway, "/nodes/cached");
+    await edit(page);
+    await type(page, "new");
+    await put(gateway, "/cached/child");
+    await region(page, "Children").getByText("child", { exact: true }).waitFor();
+    await button(page, "Save").click();
+    await page.getByText("Saved.").waitFor();
+    assert.equal(await read(gateway, "/cached"), "new");
   },
 
   async "rows of hex and Base64 never wrap, and scroll on a narrow screen"({ page, gateway }) {

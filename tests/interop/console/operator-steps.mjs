@@ -176,6 +176,26 @@ export const operatorSteps = {
     await page.getByText("standalone").waitFor();
   },
 
+  async "the new leader is shown while the old one hangs"({ page, startGateway, after }) {
+    const ensemble = await startEnsemble({ kind: () => "vivarium", config: { tickTime: 2000, syncLimit: 3 } });
+    after(() =>
+      ensemble.stop().then(() => ensemble.members.map(({ dataDir }) => rmSync(dataDir, { recursive: true }))),
+    );
+    const leader = await ensemble.leader();
+    // A long timer never fires, so the page gets stuck if it pauses after the responses that the hung server delays.
+    await page.addInitScript(() => {
+      const setTimer = globalThis.setTimeout;
+      Object.assign(globalThis, { setTimeout: (run, ms = 0) => (ms > 10_000 ? 0 : setTimer(run, ms)) });
+    });
+    await open(page, await startGateway({ hostPort: ensemble.connectString }), "/ensemble/");
+    await region(page, `Server ${leader.sid}`).getByText("leader", { exact: true }).waitFor();
+    await leader.freeze();
+    await region(page, `Server ${leader.sid}`).getByText("no answer", { exact: true }).waitFor();
+    await page.getByText("leader", { exact: true }).waitFor();
+    leader.thaw();
+    await region(page, `Server ${leader.sid}`).getByText("follower", { exact: true }).waitFor();
+  },
+
   async "a digest alarm is shown on the member that has it"({ page, axe, startGateway, after }) {
     const ensemble = await startEnsemble({ kind: () => "vivarium", config: { tickTime: 2000 } });
     after(() =>

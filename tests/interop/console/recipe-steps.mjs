@@ -4,15 +4,18 @@ import assert from "node:assert/strict";
 import { createSampleData } from "../../../examples/sample-data.mjs";
 import { CreateMode, text } from "../../../packages/client/dist/index.js";
 import {
+  AtomicLong,
   LeaderLatch,
   LeaderSelector,
+  PriorityQueue,
   Queue,
   Semaphore,
   ServiceDiscovery,
 } from "../../../packages/recipes/dist/index.js";
 import { recipePartners } from "../clients.mjs";
+import { until } from "../lib/net.mjs";
 import { Partner } from "../recipes/partner.mjs";
-import { assertAccessible, button, confirm, open, region } from "./helpers.mjs";
+import { assertAccessible, button, confirm, edit, open, region, row, type } from "./helpers.mjs";
 
 /** Waits until the table of a view has a row with all of these texts. */
 function rowWith(view, ...texts) {
@@ -21,6 +24,16 @@ function rowWith(view, ...texts) {
 
 async function showItems(page, count, state) {
   await button(region(page, "Queue"), `${count} ${state}`).click();
+}
+
+/** Returns a queue with dead items, whose IDs and payloads are "job-0" and so on. */
+async function queueWithDeadItems(zk, path, count, error = new Error("broken")) {
+  const queue = new Queue(zk, path, { codec: text, maxAttempts: 1, onError() {} });
+  for (let nth = 0; nth < count; nth++) {
+    await queue.put(`job-${nth}`, { id: `job-${nth}` });
+    await (await queue.take()).fail(error);
+  }
+  return queue;
 }
 
 async function startCurator({ server, after }) {
@@ -125,6 +138,140 @@ export const recipeSteps = {
     await confirm(page, "Delete");
     await button(page, "0 dead").waitFor();
     assert.deepEqual([(await queue.take()).value, await queue.deadLetters()], ["payload again", []]);
+  },
+
+  async "Retry all retries each dead item once, although they die again"({ page, gateway, connectClient, after }) {
+    const zk = await connectClient();
+    const queue = await queueWithDeadItems(zk, "/retry-all", 25);
+    await zk.create("/retry-all-dead/dead-", "invalid", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+    const [attempts, stop] = [[], new AbortController()];
+    const fail = (job) => {
+      attempts.push(job);
+      throw new Error("still broken");
+    };
+    const running = queue.run(fail, { signal: stop.signal });
+    after(() => {
+      stop.abort();
+      return running;
+    });
+    await open(page, gateway, "/nodes/retry-all");
+    await button(page, "Retry all").click();
+    await button(page.getByRole("dialog"), "Retry 26 items").click();
+    await page.getByText(/Retried 25 of 26 items.*1 item could not be retried.*not a valid dead letter/s).waitFor();
+    await button(page, "Retry 1 item").waitFor();
+    await until("all items to die again", async () => (await zk.exists("/retry-all"))?.numChildren === 0);
+    assert.deepEqual([attempts.length, new Set(attempts).size], [25, 25]);
+  },
+
+  async "Delete all spares the items that die after the question"({ page, gateway, connectClient, axe }) {
+    const queue = await queueWithDeadItems(await connectClient(), "/delete-all", 12);
+    await open(page, gateway, "/nodes/delete-all");
+    await button(page, "Delete all").click();
+    await button(page, "Delete 12 items").waitFor();
+    await assertAccessible(page, axe, "Delete all");
+    await queue.put("late");
+    await (await queue.take()).fail(new Error("broken"));
+    await confirm(page, "Delete 12 items");
+    assert.deepEqual(
+      (await queue.deadLetters()).map(({ value }) => value),
+      ["late"],
+    );
+  },
+
+  async "a dead item shows its cause and stack, and its buttons fit a phone"({ page, gateway, connectClient, axe }) {
+    const error = new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED") });
+    await queueWithDeadItems(await connectClient(), "/caused", 1, error);
+    await page.setViewportSize({ width: 390, height: 800 });
+    await open(page, gateway, "/nodes/caused");
+    await rowWith(region(page, "Queue"), "fetch failed", "connect ECONNREFUSED");
+    await page.getByText("Stack", { exact: true }).click();
+    await page.getByText("recipe-steps.mjs").waitFor();
+    for (const name of ["Retry job-0", "Delete job-0", "Retry all", "Delete all"]) {
+      const { x, width } = await button(page, name).boundingBox();
+      assert.ok(x >= 0 && x + width <= 390, `${name} is at ${x}`);
+    }
+    await assertAccessible(page, axe, "a stack");
+    await page.getByRole("link", { name: "job-0" }).click();
+    for (const part of ["connect ECONNREFUSED", "recipe-steps.mjs"])
+      await region(page, "Data").getByText(part).waitFor();
+  },
+
+  async "editing a waiting item is no failed attempt, and a running one has no Edit"({ page, gateway, connectClient }) {
+    const zk = await connectClient();
+    const options = { codec: text, maxAttempts: 1 };
+    const formats = /** @type {const} */ (["curator", "kazoo", "zookeeper"]);
+    const queues = formats.map((format) => new Queue(zk, `/edited/${format}`, { ...options, format }));
+    for (const queue of [...queues, new PriorityQueue(zk, "/edited/priority", options)]) {
+      await (queue instanceof PriorityQueue ? queue.put("typo", { priority: -1 }) : queue.put("typo"));
+      await open(page, gateway, `/nodes${(await queue.peek()).path}`);
+      await edit(page);
+      await type(page, "corrected");
+      await button(page, "Save").click();
+      await button(region(page, "Data"), "Edit").waitFor();
+      const item = await queue.take({ timeoutMs: 20_000 });
+      assert.deepEqual([item.value, await queue.deadLetters()], ["corrected", []]);
+      await page.getByText("A consumer has taken this item").waitFor();
+      assert.equal(await button(region(page, "Data"), "Edit").count(), 0);
+      await item.done();
+    }
+  },
+
+  async "a queue is moved with its locks and dead letters, which a deletion offers too"({
+    page,
+    gateway,
+    connectClient,
+    axe,
+  }) {
+    const zk = await connectClient();
+    await queueWithDeadItems(zk, "/moving/old", 2);
+    const names = async () => (await zk.getChildren("/moving")).children.filter((name) => name[0] !== "_").sort();
+    await zk.create("/moving/new-dead");
+    await open(page, gateway, "/nodes/moving/old");
+    await button(page, "Copy or move").click();
+    await page.getByLabel("To", { exact: true }).fill("/moving/new");
+    await page.getByLabel("Move: delete").check();
+    assert.ok(await page.getByLabel("locks and dead letters").isChecked());
+    await assertAccessible(page, axe, "moving a queue");
+    await button(page.getByRole("dialog"), "Move").click();
+    await page.getByText(/already exists: \/moving\/new-dead.*but not \/moving\/old-dead/s).waitFor();
+    await zk.delete("/moving/new-dead");
+    await confirm(page, "Move");
+    assert.deepEqual(await names(), ["new", "new-dead", "new-locks"]);
+    await button(page, "2 dead").waitFor();
+
+    await button(page.getByRole("toolbar"), "Delete").click();
+    assert.ok(!(await page.getByLabel("locks and dead letters").isChecked()));
+    await page.getByLabel("locks and dead letters").check();
+    await page.getByRole("dialog").getByText("5 nodes").waitFor();
+    await confirm(page, "Delete");
+    assert.deepEqual(await names(), []);
+  },
+
+  async "a node that is only named like the locks of a queue is not moved"({ page, gateway, connectClient }) {
+    const zk = await connectClient();
+    for (const path of ["/shelf/config", "/shelf-locks/report"]) await zk.create(path, "", { makeParents: true });
+    await open(page, gateway, "/nodes/shelf");
+    await button(page, "Copy or move").click();
+    await page.getByLabel("To", { exact: true }).fill("/cupboard");
+    await page.getByLabel("Move: delete").check();
+    await confirm(page, "Move");
+    assert.notEqual(await zk.exists("/shelf-locks/report"), null);
+  },
+
+  async "a counter is shown and edited as a number, and markers are not in the tree"({ page, gateway, connectClient }) {
+    const zk = await connectClient();
+    const counter = new AtomicLong(zk, "/counted/visits");
+    await counter.set(1234567);
+    await zk.create(`/counted/_vivarium-${"0".repeat(32)}.journal`, null, { mode: CreateMode.EPHEMERAL });
+    await open(page, gateway, "/nodes/counted/visits");
+    await row(page, "visits").waitFor();
+    assert.equal(await page.getByRole("treeitem").getByText("_vivarium").count(), 0);
+    await region(page, "Data").getByText("1234567", { exact: true }).waitFor();
+    await edit(page);
+    await type(page, "-5");
+    await button(page, "Save").click();
+    await page.getByText("Saved.").waitFor();
+    assert.equal(await counter.get(), -5);
   },
 
   async "a leader, a holder and an ephemeral owner link to their session"({ page, gateway, connectClient }) {

@@ -18,8 +18,21 @@ export interface Polled<T> {
 const PAUSE_FACTOR = 5;
 const MAX_PAUSE_MS = 15_000;
 
+export interface PollOptions {
+  /**
+   * Starts a poll every `intervalMs`, or as soon as the previous one has ended. It is for requests that are slow because they
+   * wait for a server that hangs, not because they are expensive.
+   */
+  readonly keepsRate?: boolean;
+}
+
 /** Calls `read` periodically while the component is mounted. Changing `key` restarts the polling. */
-export function usePolled<T>(key: string, intervalMs: number, read: (signal: AbortSignal) => Promise<T>): Polled<T> {
+export function usePolled<T>(
+  key: string,
+  intervalMs: number,
+  read: (signal: AbortSignal) => Promise<T>,
+  { keepsRate = false }: PollOptions = {},
+): Polled<T> {
   const [polled, setPolled] = useState<{ key?: string; value?: T; problem?: string }>({});
   useEffect(() => {
     const stop = new AbortController();
@@ -38,7 +51,10 @@ export function usePolled<T>(key: string, intervalMs: number, read: (signal: Abo
           setPolled((old) => ({ ...(old.key === key ? old : { key }), problem: (error as Error).message }));
         }
       }
-      const pauseMs = Math.min(Math.max(intervalMs, PAUSE_FACTOR * (performance.now() - startedMs)), MAX_PAUSE_MS);
+      const durationMs = performance.now() - startedMs;
+      const pauseMs = keepsRate
+        ? Math.max(0, intervalMs - durationMs)
+        : Math.min(Math.max(intervalMs, PAUSE_FACTOR * durationMs), MAX_PAUSE_MS);
       if (!stop.signal.aborted) timer = window.setTimeout(() => void poll(), pauseMs);
     };
     void poll();

@@ -43,16 +43,26 @@ const plots: readonly { title: string; measure: Measure; text: (value: number) =
  * Shows the state and replication lag of each server, and charts of the metrics collected since the console was opened.
  */
 export function EnsemblePage() {
-  const view = usePolled("ensemble", POLL_INTERVAL_MS, async (signal) => {
-    const now = await getJson("ensemble", { signal });
-    recordChanges(now);
-    return now;
-  });
-  const metrics = usePolled("metrics", POLL_INTERVAL_MS, async (signal) => {
-    const sample = await getJson("ensemble/metrics", { signal });
-    history.add(sample);
-    return sample;
-  });
+  const view = usePolled(
+    "ensemble",
+    POLL_INTERVAL_MS,
+    async (signal) => {
+      const now = await getJson("ensemble", { signal });
+      recordChanges(now);
+      return now;
+    },
+    { keepsRate: true },
+  );
+  const metrics = usePolled(
+    "metrics",
+    POLL_INTERVAL_MS,
+    async (signal) => {
+      const sample = await getJson("ensemble/metrics", { signal });
+      history.add(sample);
+      return sample;
+    },
+    { keepsRate: true },
+  );
   const version = view.value?.version ?? 0;
   const isWritable = signInStatus.value.isWritable && version > 0;
   const problems = [

@@ -7,9 +7,10 @@ import { formatCount } from "../components/format.ts";
 import { notify } from "../components/notices.tsx";
 import type { Task } from "../components/task.ts";
 import { childOf, createNode } from "../gateway/nodes.ts";
+import { QueueSiblingsField, useQueueSiblings } from "../recipes/queue-siblings.tsx";
 import { goToNode } from "../router.ts";
 import { NewAclField, OWN_ACL, useNewAcl } from "./new-acl.tsx";
-import { copySubtree, deleteSubtrees, MAX_PREVIEW_NAMES, type SubtreeSummary, summarizeSubtree } from "./subtree.ts";
+import { copySubtrees, deleteSubtrees, MAX_PREVIEW_NAMES, type SubtreeSummary, summarizeSubtree } from "./subtree.ts";
 
 const KINDS = {
   persistent: "kept until it is deleted",
@@ -94,14 +95,19 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
 export function CopyDialog({ path }: { readonly path: string }) {
   const [to, setTo] = useState(path);
   const [moves, setMoves] = useState(false);
-  const summary = useSubtreeSummary([path]);
+  const siblings = useQueueSiblings([path], { isDefault: true });
+  const roots = [path, ...siblings.included];
+  const [finished] = useState(() => new Map<string, number>());
+  const summary = useSubtreeSummary(roots);
   const newAcl = useNewAcl(to);
   const missingParents = newAcl.ancestor?.missingParents;
   const needsAcl = missingParents?.length !== 0;
-  const isReady = to !== path && (!needsAcl || newAcl.chosen !== undefined);
+  const isReady = to !== path && siblings.found !== undefined && (!needsAcl || newAcl.chosen !== undefined);
   const submit = async (task: Task) => {
     // Another client may delete a parent after the check. It is then not recreated with the open ACL by default.
-    const count = await copySubtree({ from: path, to, moves, parentAcl: newAcl.chosen?.acl ?? OWN_ACL }, task);
+    const parentAcl = newAcl.chosen?.acl ?? OWN_ACL;
+    const copies = roots.map((from) => ({ from, to: to + from.slice(path.length), moves, parentAcl }));
+    const count = await copySubtrees(copies, finished, task);
     notify(`${moves ? "Moved" : "Copied"} ${formatCount(count, "node")}.`);
     goToNode(to);
   };
@@ -115,11 +121,13 @@ export function CopyDialog({ path }: { readonly path: string }) {
     >
       <label class="field">
         To
-        <input value={to} onInput={({ currentTarget }) => setTo(currentTarget.value)} />
+        <input value={to} disabled={finished.size > 0} onInput={({ currentTarget }) => setTo(currentTarget.value)} />
       </label>
       <label>
-        <input type="checkbox" checked={moves} onChange={() => setMoves(!moves)} /> Move: delete the original afterwards
+        <input type="checkbox" checked={moves} disabled={finished.size > 0} onChange={() => setMoves(!moves)} /> Move:
+        delete the original afterwards
       </label>
+      <QueueSiblingsField verb={moves ? "move" : "copy"} {...siblings} />
       <p class="muted">The nodes keep their permissions. Before a move, stop the clients that write to the subtree.</p>
       {needsAcl && <NewAclField legend={`Permissions of the new parent ${missingParents?.join(", ")}`} {...newAcl} />}
       <SubtreePreview summary={summary} />
@@ -134,9 +142,11 @@ export function DeleteDialog({
   readonly paths: readonly string[];
   readonly onDeleted?: () => void;
 }) {
-  const summary = useSubtreeSummary(paths);
+  const siblings = useQueueSiblings(paths, { isDefault: false });
+  const roots = [...paths, ...siblings.included];
+  const summary = useSubtreeSummary(roots);
   const submit = async (task: Task) => {
-    notify(`Deleted ${formatCount(await deleteSubtrees(paths, task), "node")}.`);
+    notify(`Deleted ${formatCount(await deleteSubtrees(roots, task), "node")}.`);
     onDeleted?.();
     if (paths.length === 1 && paths[0] !== undefined) goToNode(parentOf(paths[0]));
   };
@@ -146,10 +156,11 @@ export function DeleteDialog({
       title={`Delete ${target}?`}
       action="Delete"
       isDangerous
-      isReady={summary !== undefined}
+      isReady={summary !== undefined && siblings.found !== undefined}
       isStoppable
       onSubmit={submit}
     >
+      <QueueSiblingsField verb="delete" {...siblings} />
       <SubtreePreview summary={summary} />
       <p class="muted">A deleted node can be restored only from its history, which requires an admin server.</p>
     </Dialog>
@@ -161,6 +172,7 @@ function useSubtreeSummary(paths: readonly string[]): SubtreeSummary | undefined
   const [summary, setSummary] = useState<SubtreeSummary>();
   useEffect(() => {
     const stop = new AbortController();
+    setSummary(undefined);
     const countNodes = async () => {
       let total: SubtreeSummary = { count: 0, first: [], isComplete: true };
       for (const path of paths) {
@@ -173,9 +185,9 @@ function useSubtreeSummary(paths: readonly string[]): SubtreeSummary | undefined
       }
       setSummary(total);
     };
-    countNodes().catch(() => setSummary({ count: paths.length, first: [], isComplete: false }));
+    countNodes().catch(() => stop.signal.aborted || setSummary({ count: paths.length, first: [], isComplete: false }));
     return () => stop.abort();
-  }, []);
+  }, [paths.join("\n")]);
   return summary;
 }
 

@@ -1,3 +1,4 @@
+import { isMarker } from "@vivarium/core/protocol";
 import { useMemo, useState } from "preact/hooks";
 import { formatCount, formatRelativeTime, formatSize } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
@@ -69,8 +70,10 @@ function ChildrenTable({ path, filter, hasStats }: ChildrenTableProps) {
   if (children === undefined) return <p class="muted">Cannot list the children: {problem}</p>;
   if (children.length === 0) return filter === "" ? null : <p class="muted">No name contains “{filter}”.</p>;
   const shownColumns = hasStats ? columns : [];
-  const sorted =
+  const ordered =
     order === undefined ? children : children.toSorted((a, b) => (b.stat?.[order] ?? 0) - (a.stat?.[order] ?? 0));
+  // Markers are short-lived, so they come last, where they move no other row.
+  const sorted = [...ordered.filter(({ name }) => !isMarker(name)), ...ordered.filter(({ name }) => isMarker(name))];
   const head = (title: string, field: typeof order) => (
     <th
       key={title}

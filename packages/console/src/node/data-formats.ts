@@ -2,7 +2,7 @@
 import { hexDumpRows } from "@vivarium/core/base";
 import { toBase64 } from "@vivarium/tree-sync";
 
-export const FORMATS = ["text", "json", "yaml", "xml", "properties", "hex", "base64"] as const;
+export const FORMATS = ["text", "json", "yaml", "xml", "properties", "hex", "base64", "int32", "int64"] as const;
 export type Format = (typeof FORMATS)[number];
 
 export const formatNames: Readonly<Record<Format, string>> = {
@@ -13,7 +13,23 @@ export const formatNames: Readonly<Record<Format, string>> = {
   properties: "Properties",
   hex: "Hex",
   base64: "Base64",
+  int32: "32-bit integer",
+  int64: "64-bit integer",
 };
+
+/** The sizes of Java's big-endian `int` and `long`, in which the counters of Vivarium and Curator are stored. */
+const INTEGER_BYTES: Readonly<Partial<Record<Format, number>>> = { int32: 4, int64: 8 };
+
+/** Whether the format is a notation for bytes, so that invalid text has no bytes to save. */
+export const isBinary = (format: Format): boolean => hasFixedRows(format) || format in INTEGER_BYTES;
+
+/** Returns the formats that can represent the data. */
+export function formatsFor(bytes: Uint8Array): Format[] {
+  const hasText = isText(bytes);
+  return FORMATS.filter((format) =>
+    isBinary(format) ? (INTEGER_BYTES[format] ?? bytes.length) === bytes.length : hasText,
+  );
+}
 
 /** Whether the format has rows of a fixed width, which scroll sideways instead of wrapping. */
 export const hasFixedRows = (format: Format): boolean => format === "hex" || format === "base64";
@@ -31,8 +47,17 @@ export function isText(bytes: Uint8Array): boolean {
   }
 }
 
+/** Returns the integer format of data that looks like a counter. Counters do not exceed 2^53, but most hashes do. */
+export function detectInteger(bytes: Uint8Array): Format | undefined {
+  const format = FORMATS.find((candidate) => INTEGER_BYTES[candidate] === bytes.length);
+  if (format === undefined || !Number.isSafeInteger(Number(integerOf(bytes)))) return undefined;
+  return isText(bytes) && !/[^\P{Cc}\t\n\r]/u.test(utf8.decode(bytes)) ? undefined : format;
+}
+
 /** Detects the most likely format from the data and the znode's name. */
 export function detectFormat(bytes: Uint8Array, name: string): Format {
+  const integer = detectInteger(bytes);
+  if (integer !== undefined) return integer;
   if (!isText(bytes)) return "hex";
   const text = utf8.decode(bytes).trim();
   if (/^[[{]/.test(text) && prettyPrint(text, "json") !== undefined) return "json";
@@ -43,6 +68,7 @@ export function detectFormat(bytes: Uint8Array, name: string): Format {
 }
 
 export function toText(bytes: Uint8Array, format: Format): string {
+  if (format in INTEGER_BYTES) return String(integerOf(bytes));
   if (format === "hex") return hexText(bytes);
   if (format === "base64") return toBase64(bytes).replace(/(.{76})(?=.)/g, "$1\n");
   return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
@@ -50,9 +76,11 @@ export function toText(bytes: Uint8Array, format: Format): string {
 
 /**
  * Converts edited text back to bytes.
- * @throws Error if the text is not valid hex or Base64
+ * @throws Error if the text is not valid in a binary format
  */
 export function fromText(text: string, format: Format): Uint8Array {
+  const sizeBytes = INTEGER_BYTES[format];
+  if (sizeBytes !== undefined) return integerBytes(text.trim(), sizeBytes);
   if (format === "hex") return hexBytes(text);
   if (format !== "base64") return new TextEncoder().encode(text);
   try {
@@ -91,6 +119,22 @@ export async function findSyntaxError(text: string, format: Format): Promise<str
   } catch (error) {
     return (error as Error).message;
   }
+}
+
+function integerOf(bytes: Uint8Array): bigint {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  return bytes.length === INTEGER_BYTES.int32 ? BigInt(view.getInt32(0)) : view.getBigInt64(0);
+}
+
+function integerBytes(text: string, sizeBytes: number): Uint8Array {
+  const limit = 2n ** BigInt(8 * sizeBytes - 1);
+  const value = /^-?\d{1,19}$/.test(text) ? BigInt(text) : undefined;
+  if (value === undefined || value < -limit || value >= limit) {
+    throw new Error(`Enter an integer from ${-limit} to ${limit - 1n}.`);
+  }
+  const bytes = new Uint8Array(8);
+  new DataView(bytes.buffer).setBigInt64(0, value);
+  return bytes.slice(-sizeBytes);
 }
 
 /** Formats bytes like `hexdump -C`: "00000010  48 65 6c 6c 6f  |Hello|". */

@@ -2,24 +2,24 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { formatSize } from "../components/format.ts";
 import { attempt, notify } from "../components/notices.tsx";
-import { type Node, nameOf, writeNode } from "../gateway/nodes.ts";
+import { type Node, nameOf } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { useNavigationGuard } from "../navigation-guard.ts";
 import {
   detectFormat,
-  FORMATS,
   type Format,
   findSyntaxError,
   formatNames,
+  formatsFor,
   fromText,
-  hasFixedRows,
+  isBinary,
   isSecret,
-  isText,
   prettyPrint,
   toText,
 } from "./data-formats.ts";
 import { type Failure, wrapPayload } from "./payload.ts";
+import { saveData, whyUnchangeable } from "./save-data.ts";
 import { TextArea } from "./text-area.tsx";
 import type { ShownNode } from "./use-node.ts";
 
@@ -46,8 +46,6 @@ function useFormat(path: string, data: Uint8Array): [Format, (format: Format) =>
   };
   return [format, choose, savedFormat];
 }
-
-const formatsFor = (data: Uint8Array): readonly Format[] => (isText(data) ? FORMATS : ["hex", "base64"]);
 
 /** Validates a draft asynchronously and returns its syntax error, if any. */
 function useSyntaxError(draft: Draft | undefined): string | undefined {
@@ -80,9 +78,11 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
   const shownText = useMemo(() => prettyPrint(savedText, format) ?? savedText, [savedText, format]);
   const isStale = draft !== undefined && draft.from.stat.mzxid !== node.stat.mzxid;
   const problem = useSyntaxError(draft);
-  // Text can resemble a format by chance, so a detected format only warns. Invalid hex has no bytes to save.
-  const isStrict = format === chosenFormat || hasFixedRows(format);
+  // Text can resemble a format by chance, so a detected format only warns.
+  const isStrict = format === chosenFormat || isBinary(format);
   useNavigationGuard("edit", draft !== undefined && draft.text !== savedText);
+  const { isWritable } = signInStatus.value;
+  const obstacle = whyUnchangeable(node);
   const failure = envelopes.find((envelope) => envelope.failure)?.failure;
 
   const save = async () => {
@@ -90,7 +90,7 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
     setSaving(true);
     try {
       const bytes = fromText(draft.text, format);
-      await writeNode(node.path, await wrapPayload({ bytes, envelopes }), draft.from.etag);
+      await saveData(draft.from, await wrapPayload({ bytes, envelopes }));
       setDraft(undefined);
       setShowsDiff(false);
       notify("Saved.");
@@ -105,7 +105,8 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
   const choose = (next: Format) =>
     attempt(async () => {
       const bytes = draft === undefined ? data : fromText(draft.text, format);
-      if (!formatsFor(bytes).includes(next)) throw new Error("The data is binary and cannot be shown as text.");
+      if (!formatsFor(bytes).includes(next))
+        throw new Error(`The data cannot be shown as ${isBinary(next) ? `a ${formatNames[next]}` : "text"}.`);
       if (draft !== undefined) replaceDraftText({ ...draft, format: next }, toText(bytes, next));
       setFormat(next);
     });
@@ -124,7 +125,8 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
         <FormatSelector format={format} data={data} onChoose={choose} />
         <span class="spacer" />
         {draft === undefined ? (
-          signInStatus.value.isWritable && (
+          isWritable &&
+          obstacle === undefined && (
             <button
               type="button"
               aria-keyshortcuts="e"
@@ -157,6 +159,7 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
           </>
         )}
       </header>
+      {isWritable && obstacle !== undefined && <p class="hint">{obstacle}</p>}
       {isStale && <Conflict node={node} draft={draft} onDraft={setDraft} onCompare={() => setShowsDiff(true)} />}
       {problem !== undefined && (
         <p class={isStrict ? "problem" : "conflict"} role="status">
@@ -183,8 +186,14 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
   );
 }
 
-function FailureDetails({ id, attempts, error }: Failure) {
-  const rows = Object.entries({ "Last error": error, "Failed attempts": attempts, "Item ID": id });
+function FailureDetails({ id, attempts, error, cause, stack }: Failure) {
+  const rows = Object.entries({
+    "Last error": error,
+    Cause: cause,
+    "Failed attempts": attempts,
+    "Item ID": id,
+    Stack: stack && <pre class="stack">{stack}</pre>,
+  });
   return (
     <dl class="details failure">
       {rows.map(

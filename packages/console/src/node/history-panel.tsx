@@ -2,11 +2,12 @@ import type { Responses } from "@vivarium/gateway/responses";
 import { useEffect, useState } from "preact/hooks";
 import { formatDateTime, formatRelativeTime, formatSize } from "../components/format.ts";
 import { attempt, notify } from "../components/notices.tsx";
-import { aclEntryOf, encodeData, getJson, multi, nameOf, writeNode } from "../gateway/nodes.ts";
+import { aclEntryOf, encodeData, getJson, multi, nameOf } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
-import { detectFormat, toText } from "./data-formats.ts";
+import { detectFormat, formatsFor, isBinary, toText } from "./data-formats.ts";
 import { type Payload, unwrapPayload } from "./payload.ts";
+import { saveData } from "./save-data.ts";
 import { TextArea } from "./text-area.tsx";
 import type { ShownNode } from "./use-node.ts";
 import { useRetry } from "./use-retry.ts";
@@ -134,7 +135,10 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
   if (value === undefined) return <p class="hint">The previous data is no longer in the logs.</p>;
   if (payload === undefined) return null;
   const bytes = bytesOf(value);
-  const format = detectFormat(payload.bytes, nameOf(path));
+  const detected = detectFormat(payload.bytes, nameOf(path));
+  // The current data of a counter may have another size.
+  const format =
+    node !== undefined && isBinary(detected) && !formatsFor(node.payload.bytes).includes(detected) ? "hex" : detected;
   const restore = async () => {
     const isDone = await attempt(async () => {
       if (node === undefined && acl?.some((entry) => /^digest:[^:]*:x:/.test(entry))) {
@@ -144,7 +148,7 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
       }
       const aclOption = acl && { acl: acl.map(aclEntryOf) };
       if (node === undefined) await multi([{ op: "create", path, ...encodeData(bytes), ...aclOption }]);
-      else await writeNode(path, bytes, node.etag);
+      else await saveData(node, bytes);
       return true;
     });
     if (isDone === undefined) return;

@@ -64,3 +64,11 @@ test("the failure of a dead letter includes its cause and stack", async () => {
   const failure = (await unwrapPayload(data)).envelopes[0]?.failure;
   assert.deepEqual([failure?.cause, failure?.stack], ["refused", "at job"]);
 });
+
+test("the text of a counter is its number", () => {
+  assert.deepEqual([{ text: "\0\0\0A" }, { base64: "//////////s=" }, { text: "true" }].map(readableText), [
+    "65",
+    "-5",
+    "true",
+  ]);
+});

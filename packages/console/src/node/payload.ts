@@ -3,7 +3,7 @@
  * are defined by `entry-body.ts` and `dead-letters.ts` in the recipes, which need Node.js and cannot be imported here.
  */
 import { bytesOf, type EncodedData } from "../gateway/nodes.ts";
-import { isText, toText } from "./data-formats.ts";
+import { detectInteger, isText, toText } from "./data-formats.ts";
 import { gzip, tryGunzip } from "./gzip.ts";
 
 /** Why an item became a dead letter. */
@@ -101,16 +101,29 @@ export async function wrapPayload({ bytes, envelopes }: Payload): Promise<Uint8A
 
 /**
  * Returns the text of znode data for searches and excerpts, or undefined if it has none. The text of a dead letter is
- * its payload, id and error. Nothing is decompressed, because a search reads entire subtrees.
+ * its payload, id, error and cause. Nothing is decompressed, because a search reads entire subtrees.
  */
 export function readableText(encoded: EncodedData): string | undefined {
+  const counter = counterText(encoded);
+  if (counter !== undefined) return counter;
   const data = mayHaveEnvelope(encoded) ? bytesOf(encoded) : null;
   if (data === null) return encoded.text;
   const letter = openDeadLetter(data);
   const innermost = openQueueItem(letter?.content ?? data) ?? letter;
   if (innermost === undefined) return encoded.text;
   const text = isText(innermost.content) ? toText(innermost.content, "text") : undefined;
-  return letter === undefined ? text : [text, letter.failure?.id, letter.failure?.error].filter(Boolean).join(" ");
+  return letter === undefined
+    ? text
+    : [text, letter.failure?.id, letter.failure?.error, letter.failure?.cause].filter(Boolean).join(" ");
+}
+
+/** The length of eight bytes in Base64. */
+const MAX_COUNTER_CHARACTERS = 12;
+
+function counterText(encoded: EncodedData): string | undefined {
+  const bytes = (encoded.text ?? encoded.base64 ?? "").length <= MAX_COUNTER_CHARACTERS ? bytesOf(encoded) : null;
+  const format = bytes && detectInteger(bytes);
+  return format ? toText(bytes, format) : undefined;
 }
 
 /** Checks only the first bytes, so that a search does not decode every large znode. */

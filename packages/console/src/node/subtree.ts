@@ -62,6 +62,33 @@ export function copySubtree({ from, to, moves, parentAcl }: Copy, task: Task): P
   return (moves ? moveTree : copyTree)(store, { from, to }).catch((error) => rethrow(error, store, task));
 }
 
+/**
+ * Copies or moves several subtrees in order, and returns the number of their znodes. Each is a separate operation.
+ * @param finished the number of znodes by destination, which this function extends, so that a second call continues
+ */
+export async function copySubtrees(
+  copies: readonly Copy[],
+  finished: Map<string, number>,
+  task: Task,
+): Promise<number> {
+  let count = 0;
+  for (const [index, copy] of copies.entries()) {
+    try {
+      const copied = finished.get(copy.to) ?? (await copySubtree(copy, task));
+      finished.set(copy.to, copied);
+      count += copied;
+    } catch (error) {
+      if (index === 0) throw error;
+      const [done, left] = [copies.slice(0, index), copies.slice(index)].map((some) =>
+        some.map(({ from }) => from).join(" and "),
+      );
+      const verb = copy.moves ? "Moved" : "Copied";
+      throw new Error(`${(error as Error).message}\n${verb} ${done}, but not ${left}. Try again to finish.`);
+    }
+  }
+  return count;
+}
+
 /** Applies the changes of an import. */
 export function writeAll(changes: readonly Change[], task: Task): Promise<void> {
   const store = new GatewayStore(task);
@@ -70,7 +97,11 @@ export function writeAll(changes: readonly Change[], task: Task): Promise<void> 
 }
 
 /** Size limits for one multi, which blocks the server while it is applied. */
-const DELETE_LIMITS: BatchLimits<string> = { maxItems: 500, maxBytes: 256 * 1024, bytesOf: (path) => path.length };
+export const DELETE_LIMITS: BatchLimits<string> = {
+  maxItems: 500,
+  maxBytes: 256 * 1024,
+  bytesOf: (path) => path.length,
+};
 
 /** Lists the znodes of subtrees, children first. */
 async function listForDeletion(roots: readonly string[], task: Task): Promise<string[]> {

@@ -39,7 +39,7 @@ export function NodeTable<Row extends NodeSummary>({ rows, total, columns, onSho
             {rows.map((row, index) => (
               <tr key={row.path}>
                 {columns.map(({ title, cell, stretches }) => (
-                  <td key={title} class={stretches ? "stretch" : undefined}>
+                  <td key={title} data-title={title} class={stretches ? "stretch" : undefined}>
                     {cell(row, index)}
                   </td>
                 ))}

@@ -1,11 +1,13 @@
+import { parentOf } from "@vivarium/core/protocol";
 import { useState } from "preact/hooks";
 import { SessionLink, WithAddresses } from "../clients/session-link.tsx";
 import { Dialog, openDialog } from "../components/dialog.tsx";
 import { attempt, notify } from "../components/notices.tsx";
-import { deleteNode, endpointUrl, nameOf } from "../gateway/nodes.ts";
-import { request } from "../gateway/request.ts";
+import { deleteNode } from "../gateway/nodes.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { currentRoute, linkToNode } from "../router.ts";
+import { BulkDialog } from "./bulk-dialog.tsx";
+import { DELETE, RETRY, retryDeadLetter } from "./dead-letters.ts";
 import type { ViewProps } from "./member-views.tsx";
 import { ageColumn, type Column, DataPreview, dataColumn, NodeLink, NodeTable, Time } from "./node-table.tsx";
 import { ITEM_STATES, type Item, type ItemState, type QueueView } from "./views.ts";
@@ -34,6 +36,13 @@ const STATE_COLUMNS: Readonly<Record<ItemState, readonly Column<Item>[]>> = {
         <>
           <DataPreview node={item} />
           <span class="failure">{isInvalid(item) ? "Not a valid dead letter" : item.error}</span>
+          {item.cause !== undefined && <span class="failure">Caused by: {item.cause}</span>}
+          {item.stack !== undefined && (
+            <details>
+              <summary>Stack</summary>
+              <pre class="stack">{item.stack}</pre>
+            </details>
+          )}
         </>
       ),
       stretches: true,
@@ -56,7 +65,7 @@ export function QueuePanel({ view, onShowMore, onChanged }: ViewProps<QueueView>
   };
   const hasActions = state === "dead" && signInStatus.value.isWritable;
   return (
-    <section class="panel recipe" aria-label="Queue">
+    <section class={state === "dead" ? "panel recipe dead" : "panel recipe"} aria-label="Queue">
       <header>
         <h2>Queue</h2>
         {path !== currentRoute.value.path && <a href={linkToNode(path)}>{path}</a>}
@@ -80,6 +89,7 @@ export function QueuePanel({ view, onShowMore, onChanged }: ViewProps<QueueView>
           </button>
         ))}
       </div>
+      {hasActions && <BulkActions view={view} onChanged={onChanged} />}
       {items.length === 0 && <p class="hint">{total === null ? unknownText(state, view) : `No item is ${state}.`}</p>}
       <WithAddresses sessions={state === "running" ? running.items.map(({ consumer }) => consumer?.session) : []}>
         <NodeTable
@@ -99,6 +109,33 @@ function unknownText(state: ItemState, { waiting }: QueueView): string {
   return "This queue has no locks at the default path, or you may not list them. Any running items count as waiting.";
 }
 
+function BulkActions({
+  view: { path, dead },
+  onChanged,
+}: {
+  readonly view: QueueView;
+  readonly onChanged: () => void;
+}) {
+  const [first] = dead.items;
+  if (first === undefined) return null;
+  return (
+    <div class="bulk-actions">
+      {[RETRY, DELETE].map((action) => (
+        <button
+          key={action.verb}
+          type="button"
+          class={action === DELETE ? "danger" : undefined}
+          onClick={() =>
+            openDialog(<BulkDialog action={action} queue={path} parent={parentOf(first.path)} onChanged={onChanged} />)
+          }
+        >
+          {action.verb} all
+        </button>
+      ))}
+    </div>
+  );
+}
+
 interface ActionsProps {
   readonly queue: string;
   readonly item: Item;
@@ -111,7 +148,7 @@ function DeadLetterActions({ queue, item, onChanged }: ActionsProps) {
   const retry = async () => {
     setBusy(true);
     await attempt(async () => {
-      await request("POST", endpointUrl("redrive", queue), { query: { name: nameOf(item.path) } });
+      await retryDeadLetter(queue, item.path);
       notify(`Item ${name} is back in the queue.`);
     });
     setBusy(false);

@@ -3,8 +3,8 @@ import { formatSize } from "../components/format.ts";
 import type { Stat } from "../gateway/nodes.ts";
 
 /** The badge of a tree row: an icon for an ephemeral znode, and the number of children or the data size. */
-export function NodeBadge({ stat }: { stat: Stat }) {
-  const { numChildren, dataLength, ephemeralOwner } = stat;
+export function NodeBadge({ stat, numChildren }: { stat: Stat; numChildren: number }) {
+  const { dataLength, ephemeralOwner } = stat;
   return (
     <span class="badge">
       {ephemeralOwner !== "0x0" && (

@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import { parentOf } from "@vivarium/core/protocol";
+import { isMarker, parentOf } from "@vivarium/core/protocol";
 import type { NodeEvent } from "@vivarium/gateway/responses";
 import { LiveNodes } from "../gateway/live.ts";
 import { childOf, listNames, listPages, type Stat } from "../gateway/nodes.ts";
@@ -84,7 +84,11 @@ class NodeTree {
       this.#changed();
     });
     this.#readAt.set(path, zxid);
-    this.outline.setChildren(path, names);
+    // Markers come and go with the writes of recipes, and would move all rows below them.
+    this.outline.setChildren(
+      path,
+      names.filter((name) => !isMarker(name)),
+    );
     this.#changed();
     if (names.length <= MAX_CHILDREN_WITH_STATS) void this.#loadStats(path);
   }
@@ -97,7 +101,8 @@ class NodeTree {
   async #loadStats(path: string): Promise<void> {
     try {
       for await (const page of listPages(path, { recursive: false, include: "stat" })) {
-        for (const { name, stat } of page) if (stat !== undefined) this.#stats.set(childOf(path, name), stat);
+        for (const { name, stat } of page)
+          if (stat !== undefined && !isMarker(name)) this.#stats.set(childOf(path, name), stat);
       }
       this.#changed();
     } catch {

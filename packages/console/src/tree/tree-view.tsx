@@ -53,6 +53,8 @@ function TreeRow({ index, current }: { index: number; version: number; current: 
   if (row === undefined) return null;
   const { path, name, depth, isOpen } = row;
   const stat = tree.statOf(path);
+  // The Stat also counts the markers, which the tree omits.
+  const listedCount = isOpen ? tree.outline.childrenOf(path).length : undefined;
   const isSelected = selection.value.has(path);
   const isLeaf = path !== "/" && stat?.numChildren === 0;
   const classes = [
@@ -90,7 +92,11 @@ function TreeRow({ index, current }: { index: number; version: number; current: 
       <span class="name" title={name}>
         {name}
       </span>
-      {tree.isLoading(path) ? <Loading>Loading…</Loading> : stat !== undefined && <NodeBadge stat={stat} />}
+      {tree.isLoading(path) ? (
+        <Loading>Loading…</Loading>
+      ) : (
+        stat !== undefined && <NodeBadge stat={stat} numChildren={listedCount ?? stat.numChildren} />
+      )}
     </div>
   );
 }

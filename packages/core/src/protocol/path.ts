@@ -16,6 +16,14 @@ export function isSpecialPath(path: string): boolean {
   return path === "/" || path === PROC_PATH || path === QUOTA_PATH || path === CONFIG_PATH;
 }
 
+/**
+ * Whether a node name or path is that of a short-lived node with which the recipes commit a write: a marker, or a part of a
+ * queue of writers. It is defined here because the console needs it in a browser.
+ */
+export function isMarker(nameOrPath: string): boolean {
+  return /(^|\/)_vivarium-[0-9a-f]{32}\.(journal|waiters(\/[^/]+)?)$/.test(nameOrPath);
+}
+
 /** Validates a path. Returns a readable description of the problem, or undefined if the path is valid. */
 export function pathProblem(path: string): string | undefined {
   if (path.length === 0) return "a path must not be empty";

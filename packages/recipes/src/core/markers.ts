@@ -25,15 +25,12 @@ import { reportError } from "./background-errors.ts";
 import { aclOption } from "./parents.ts";
 import { perClient } from "./per-client.ts";
 
+export { isMarker } from "@vivarium/client/internal";
+
 /** A marker is deleted at the second sweep after its last use, so it is idle for less than a second. */
 const SWEEP_INTERVAL_MS = 400;
 /** A marker is no longer used once it reaches this version, well before the int32 overflows. */
 const MAX_VERSION = 2 ** 30;
-
-/** Whether a node name or path is that of a marker, or belongs to a queue of writers (see writer-queue.ts). */
-export function isMarker(nameOrPath: string): boolean {
-  return /(^|\/)_vivarium-[0-9a-f]{32}\.(journal|waiters(\/[^/]+)?)$/.test(nameOrPath);
-}
 
 /** The parent and the ACL of markers. Recipes of one client share their markers if both are equal. */
 export interface MarkerPlace {
