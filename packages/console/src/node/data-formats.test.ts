@@ -30,7 +30,7 @@ test("the bytes of a counter are shown as a number, but short text and hashes ar
   const cases: [hex: string, format: string, text?: string][] = [
     ["0000000000000000", "int64", "0"],
     ["001fffffffffffff", "int64", "9007199254740991"],
-    ["fffffffffffffffb", "int64", "-5"],
+    ["ffe0000000000001", "int64", "-9007199254740991"],
     ["00000041", "int32", "65"],
     ["01020304", "int32", "16909060"],
     ["80000000", "int32", "-2147483648"],
