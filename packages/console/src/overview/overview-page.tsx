@@ -25,8 +25,12 @@ async function search(path: string, signal: AbortSignal): Promise<Found & { read
 
 /** The first page: what needs attention, the state of the servers, and what runs below a base path. */
 export function OverviewPage({ base }: { readonly base: string }) {
-  const ensemble = usePolled("ensemble", POLL_INTERVAL_MS, (signal) => getJson("ensemble", { signal }));
-  const metrics = usePolled("metrics", POLL_INTERVAL_MS, (signal) => getJson("ensemble/metrics", { signal }));
+  const ensemble = usePolled("ensemble", POLL_INTERVAL_MS, (signal) => getJson("ensemble", { signal }), {
+    keepsRate: true,
+  });
+  const metrics = usePolled("metrics", POLL_INTERVAL_MS, (signal) => getJson("ensemble/metrics", { signal }), {
+    keepsRate: true,
+  });
   const { value: found, problem, isLoading } = usePolled(base, POLL_INTERVAL_MS, (signal) => search(base, signal));
   const problems = [
     ...(ensemble.problem === undefined ? [] : [{ text: ensemble.problem }]),
