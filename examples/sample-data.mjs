@@ -15,7 +15,10 @@ const CONFIG = {
   "orders/log.properties": "level=info\nformat=json",
   "billing/currency": "EUR",
 };
-const FAILURES = ["550 mailbox unavailable", "connect ETIMEDOUT 10.0.4.25:587"];
+const FAILURES = [
+  new Error("550 mailbox unavailable"),
+  new TypeError("fetch failed", { cause: new Error("connect ETIMEDOUT 10.0.4.25:443") }),
+].map((error) => Object.assign(error, { stack: `${error}\n    at sendReceipt (/app/src/mail.js:42:11)` }));
 
 /** @param {import("@vivarium/client").ZooKeeper} zk */
 async function startWorker(zk, index) {
@@ -46,7 +49,7 @@ async function fillQueue(workers) {
     const mail = { to: `${names[order % names.length]}@example.org`, template: "receipt" };
     await queueOf(0).put(mail, { id: `order-${order}` });
   }
-  for (const message of FAILURES) await (await queueOf(0, { maxAttempts: 1 }).take()).fail(new Error(message));
+  for (const error of FAILURES) await (await queueOf(0, { maxAttempts: 1 }).take()).fail(error);
   for (const index of workers.keys()) {
     await (await queueOf(index, { retryDelayMs: 3_600_000 }).take()).fail(new Error("421 try again later"));
     await queueOf(index).take();
