@@ -5,9 +5,12 @@ import type { Request } from "./request.ts";
 export const MIN_LIMIT_BYTES = 256 * 1024;
 /** These take four seconds at 2 Mbit/s. A lock can end six seconds after the last answered request; see `LockClock`. */
 const MAX_LIMIT_BYTES = 4 * MIN_LIMIT_BYTES;
-/** The limit is what the link delivers in this time. A rate that was measured longer ago no longer counts. */
+/** The most that the bytes in flight may take at the measured rate. A rate that was measured longer ago no longer counts. */
 const TARGET_MS = 1000;
-/** A response that takes less than this does not lower the limit. Its rate may be low only because little was requested. */
+/**
+ * The limit is what the link delivers in one round trip and this time. More would only delay other calls. A response that
+ * takes less than this does not lower the limit, because its rate may be low only because little was requested.
+ */
 const PROMPT_MS = 250;
 /** At 2 Mbit/s, the bytes in flight may take this share of a short session timeout. */
 const MAX_SHARE_OF_TIMEOUT = 1 / 3;
@@ -43,6 +46,8 @@ export class BulkBudget {
   #limitBytes = MIN_LIMIT_BYTES;
   #deliveredBytes = 0;
   #answeredAtMs = 0;
+  /** The shortest time that a response has taken. */
+  #roundTripMs = Number.POSITIVE_INFINITY;
 
   constructor(maxRequests: number) {
     this.#maxRequests = maxRequests;
@@ -92,8 +97,10 @@ export class BulkBudget {
     this.#answeredAtMs = nowMs;
     const tookMs = nowMs - sentAtMs;
     const bytesPerMs = (this.#deliveredBytes - admission.deliveredBytesBefore) / tookMs;
+    this.#roundTripMs = Math.min(this.#roundTripMs, tookMs);
+    const targetMs = Math.min(this.#roundTripMs + PROMPT_MS, TARGET_MS);
     const limitBytes = Math.min(
-      Math.max(bytesPerMs * TARGET_MS, tookMs < PROMPT_MS ? this.#limitBytes : 0),
+      Math.max(bytesPerMs * targetMs, tookMs < PROMPT_MS ? this.#limitBytes : 0),
       // The limit at most doubles in a round trip, because responses that piled up in a pause look like a fast link.
       this.#limitBytes + (tookMs < TARGET_MS ? replyBytes : 0),
       (MIN_LIMIT_BYTES / TARGET_MS) * sessionTimeoutMs * MAX_SHARE_OF_TIMEOUT,

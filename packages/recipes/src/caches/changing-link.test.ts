@@ -29,7 +29,7 @@ async function fill(zk: ZooKeeper, parent: string, sizes: readonly number[]): Pr
 interface Rig extends TestContext {
   readonly client: ZooKeeper;
   readonly process: FaultyProcess;
-  slowDown(): void;
+  slowDown(bytesPerMs?: number): void;
   sleep(ms: number): Promise<void>;
   /** Loads a cache, and returns its number of nodes. */
   load(path: string): Promise<number>;
@@ -43,8 +43,8 @@ async function connectRig(context: TestContext, options: ClientOptions): Promise
   const { clock, network } = process;
   const client = await server.advanceUntil(connect({ clock, network, sessionTimeoutMs: 30_000, ...options }));
   const sleep = (ms: number) => new Promise<void>((resolve) => server.clientOptions.clock.setTimer(ms, resolve));
-  const slowDown = (): void => {
-    route.bytesPerMs = SLOW_BYTES_PER_MS;
+  const slowDown = (bytesPerMs = SLOW_BYTES_PER_MS): void => {
+    route.bytesPerMs = bytesPerMs;
   };
   const load = async (path: string): Promise<number> => {
     const cache = await new TreeCache(client, path).start({ timeoutMs: 600_000 });
@@ -181,6 +181,36 @@ for (const [when, { run, maxBytesAhead, sessionTimeoutMs = 30_000, sessionEvents
     }
   }
 }
+
+/** Makes a call every 100 ms while `/app` loads at 8 Mbit/s. Returns the most bytes that arrived during one call. */
+async function mostBytesAhead(rig: Rig, call: () => Promise<unknown>): Promise<number> {
+  const { server, client } = rig;
+  let isDone = false;
+  const measure = async (): Promise<number> => {
+    const { receivedBytes } = client.counters;
+    await call();
+    return client.counters.receivedBytes - receivedBytes;
+  };
+  const callSteadily = async (): Promise<number[]> => {
+    const waits: Promise<number>[] = [];
+    for (; !isDone; await rig.sleep(100)) waits.push(measure());
+    return Promise.all(waits);
+  };
+  rig.slowDown(1000);
+  const loaded = rig.load("/app").finally(() => {
+    isDone = true;
+  });
+  const [waits] = await server.advanceUntil(Promise.all([callSteadily(), loaded]));
+  await server.advanceUntil(client.close());
+  return Math.max(...waits);
+}
+
+recipeTest("the window does not grow beyond what keeps the link busy", async (context) => {
+  await fill(context.zk, "/app", times(300, 20_000));
+  const rig = await connectRig(context, {});
+  const bytes = await mostBytesAhead(rig, () => rig.client.exists("/"));
+  assert.ok(bytes <= 350 * KIB, `a call waited for ${bytes} bytes`);
+});
 
 const BATCH_OBSTACLES: Record<string, { sizes: number[]; optionsFor(context: TestContext): ClientOptions }> = {
   "the server refuses multiRead": {
