@@ -14,6 +14,10 @@ const MAX_PATHS_OF_ANY_SIZE = 2;
 const REFILL_SHARE = 2 / 3;
 /** The size that is planned for a node until it is measured. It lets a lane start on 1,024 nodes on any link. */
 const UNMEASURED_BYTES = MIN_LIMIT_BYTES / 1024;
+/** A measured read stays in its lane only if the lane has room for this many reads of its size. */
+const ROOM_FACTOR = 8;
+/** The room for small reads in a lane that has planned its whole capacity for unmeasured nodes. */
+const SPARE_BYTES = MIN_LIMIT_BYTES / 8;
 /** On a fast link, a read that was deferred for less than this keeps its size. Otherwise its node may have grown. */
 const MAX_DEFERRAL_MS = 500;
 
@@ -175,7 +179,9 @@ export class BulkWindow {
       return false;
     }
     const otherBytes = read.lane.plannedBytes - read.plannedBytes;
-    const fits = bytes <= read.plannedBytes || otherBytes < this.#laneCapacityBytes;
+    // The reads of a large load leave room, so that smaller ones still fit and do not join its backlog.
+    const leavesRoom = otherBytes + ROOM_FACTOR * bytes <= this.#laneCapacityBytes + SPARE_BYTES;
+    const fits = bytes <= read.plannedBytes || otherBytes === 0 || leavesRoom;
     plan(read, fits ? bytes : 0);
     if (fits) return true;
     read.bytes = bytes;

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type ClientOptions, worldACL, type ZooKeeper } from "@vivarium/client";
+import { BULK, NO_TIMEOUT } from "@vivarium/client/internal";
 import { distantProcess } from "../contract/distant-network.ts";
 import type { FaultyProcess } from "../contract/sweep/faulty-process.ts";
 import { Mutex, TreeCache } from "../index.ts";
@@ -211,6 +212,24 @@ recipeTest("the window does not grow beyond what keeps the link busy", async (co
   const bytes = await mostBytesAhead(rig, () => rig.client.exists("/"));
   assert.ok(bytes <= 350 * KIB, `a call waited for ${bytes} bytes`);
 });
+
+const BACKLOGS: Record<string, number[]> = {
+  "100 KB": times(100, 100_000),
+  "6 KB": times(2000, 6000),
+  "4 KB": times(2500, 4000),
+};
+
+for (const [name, sizes] of Object.entries(BACKLOGS)) {
+  for (const extensions of [true, false]) {
+    recipeTest(`a small bulk read overtakes a backlog of ${name} nodes, extensions ${extensions}`, async (context) => {
+      await fill(context.zk, "/app", sizes);
+      await context.zk.create("/small", Buffer.alloc(1000));
+      const rig = await connectRig(context, { extensions });
+      const bytes = await mostBytesAhead(rig, () => rig.client.getData("/small", { ...BULK, ...NO_TIMEOUT }));
+      assert.ok(bytes <= 3072 * KIB, `a read waited for ${bytes} bytes`);
+    });
+  }
+}
 
 const BATCH_OBSTACLES: Record<string, { sizes: number[]; optionsFor(context: TestContext): ClientOptions }> = {
   "the server refuses multiRead": {
