@@ -18,8 +18,6 @@ const UNMEASURED_BYTES = MIN_LIMIT_BYTES / 1024;
 const ROOM_FACTOR = 8;
 /** The room for small reads in a lane that has planned its whole capacity for unmeasured nodes. */
 const SPARE_BYTES = MIN_LIMIT_BYTES / 8;
-/** On a fast link, a read that was deferred for less than this keeps its size. Otherwise its node may have grown. */
-const MAX_DEFERRAL_MS = 500;
 
 /** What the window must know about the client's connection. */
 export interface BulkConnection {
@@ -39,7 +37,6 @@ interface BulkRead extends MeasuredRead {
   lane: Lane;
   /** This read's part of `lane.plannedBytes`. */
   plannedBytes: number;
-  measuredAtMs: number;
 }
 
 /**
@@ -52,8 +49,10 @@ interface BulkRead extends MeasuredRead {
  *             ▲───────────────┘ its lane has planned too many bytes
  * ```
  *
- * Each lane plans only a few bytes ahead. So sizes are recent when they are used, and a new read does not wait for the
- * backlog of a large load. Bulk reads never overtake earlier calls, but later calls can overtake them.
+ * Each lane plans only a few bytes ahead, so a new read does not wait for the backlog of a large load. A deferred read is
+ * measured again, because its node may have grown.
+ *
+ * Bulk reads never overtake earlier calls, but later calls can overtake them.
  */
 export class BulkWindow {
   readonly #connection: BulkConnection;
@@ -64,7 +63,6 @@ export class BulkWindow {
   readonly #new: Lane = { reads: new Fifo(), plannedBytes: 0 };
   readonly #deferred: Lane = { reads: new Fifo(), plannedBytes: 0 };
   readonly #ready = new Fifo<BulkRead>();
-  #nowMs = 0;
 
   /** A window belongs to one connection, because another server can have another link, and newer data. */
   constructor(maxInFlight: number, connection: BulkConnection) {
@@ -85,9 +83,8 @@ export class BulkWindow {
     for (const { request } of this.#waiting) yield request;
   }
 
-  /** Takes note of the time, and of the responses that have arrived. Call it before `add` and `next`. */
+  /** Takes note of the responses that have arrived. Call it before `add` and `next`. */
   update(nowMs: number): void {
-    this.#nowMs = nowMs;
     this.#budget.update(nowMs, this.#connection.sessionTimeoutMs());
   }
 
@@ -111,7 +108,6 @@ export class BulkWindow {
       pendingNodes: 0,
       lane: this.#new,
       plannedBytes: 0,
-      measuredAtMs: Number.NEGATIVE_INFINITY,
     };
     this.#waiting.add(read);
     if (!isSizeKnown) this.#new.reads.push(read);
@@ -150,12 +146,11 @@ export class BulkWindow {
   #planAhead(lane: Lane): void {
     const capacityBytes = this.#laneCapacityBytes;
     if (lane.reads.length === 0 || lane.plannedBytes > capacityBytes * REFILL_SHARE) return;
-    const recentMs = this.#budget.limitBytes > MIN_LIMIT_BYTES ? this.#nowMs - MAX_DEFERRAL_MS : this.#nowMs;
     const unmeasured: BulkRead[] = [];
     while (lane.reads.length > 0 && lane.plannedBytes < capacityBytes) {
       const read = lane.reads.shift() as BulkRead;
       plan(read, read.bytes);
-      if (read.request.dataBytes !== undefined || read.measuredAtMs > recentMs) this.#ready.push(read);
+      if (read.request.dataBytes !== undefined) this.#ready.push(read);
       else unmeasured.push(read);
     }
     this.#probes.measure(unmeasured);
@@ -168,7 +163,6 @@ export class BulkWindow {
       const detail = `the response would have ${bytes} bytes, more than ${maxBytes}; read the nodes one by one`;
       request.fail(() => requestError(ErrorCode.THROTTLEDOP, { op: request.operation.name, detail }));
     }
-    read.measuredAtMs = this.#nowMs;
     if (this.#planOrDefer(read, bytes)) this.#ready.push(read);
   }
 
