@@ -14,9 +14,9 @@ const MAX_PATHS_OF_ANY_SIZE = 2;
 const REFILL_SHARE = 2 / 3;
 /** The size that is planned for a node until it is measured. It lets a lane start on 1,024 nodes on any link. */
 const UNMEASURED_BYTES = MIN_LIMIT_BYTES / 1024;
-/** A measured read stays in its lane only if the lane has room for this many reads of its size. */
-const ROOM_FACTOR = 8;
-/** The room for small reads in a lane that has planned its whole capacity for unmeasured nodes. */
+/** A measured read stays in its lane only if the lane has space for this many reads of its size. */
+const SPARE_READS = 8;
+/** The space for small reads in a lane that has planned its whole capacity for unmeasured nodes. */
 const SPARE_BYTES = MIN_LIMIT_BYTES / 8;
 
 /** What the window must know about the client's connection. */
@@ -173,9 +173,9 @@ export class BulkWindow {
       return false;
     }
     const otherBytes = read.lane.plannedBytes - read.plannedBytes;
-    // The reads of a large load leave room, so that smaller ones still fit and do not join its backlog.
-    const leavesRoom = otherBytes + ROOM_FACTOR * bytes <= this.#laneCapacityBytes + SPARE_BYTES;
-    const fits = bytes <= read.plannedBytes || otherBytes === 0 || leavesRoom;
+    // The reads of a large load leave space, so that smaller ones still fit and do not join its backlog.
+    const leavesSpace = otherBytes + SPARE_READS * bytes <= this.#laneCapacityBytes + SPARE_BYTES;
+    const fits = bytes <= read.plannedBytes || otherBytes === 0 || leavesSpace;
     plan(read, fits ? bytes : 0);
     if (fits) return true;
     read.bytes = bytes;
