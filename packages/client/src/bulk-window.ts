@@ -14,8 +14,10 @@ const MAX_PATHS_OF_ANY_SIZE = 2;
 const REFILL_SHARE = 2 / 3;
 /** The size that is planned for a node until it is measured. It lets a lane start on 1,024 nodes on any link. */
 const UNMEASURED_BYTES = MIN_LIMIT_BYTES / 1024;
-/** On a fast link, a read that was deferred for less than this keeps its size. Otherwise its node may have grown. */
-const MAX_DEFERRAL_MS = 500;
+/** A measured read stays in its lane only if the lane has space for this many reads of its size. */
+const SPARE_READS = 8;
+/** The space for small reads in a lane that has planned its whole capacity for unmeasured nodes. */
+const SPARE_BYTES = MIN_LIMIT_BYTES / 8;
 
 /** What the window must know about the client's connection. */
 export interface BulkConnection {
@@ -35,7 +37,6 @@ interface BulkRead extends MeasuredRead {
   lane: Lane;
   /** This read's part of `lane.plannedBytes`. */
   plannedBytes: number;
-  measuredAtMs: number;
 }
 
 /**
@@ -48,8 +49,10 @@ interface BulkRead extends MeasuredRead {
  *             ▲───────────────┘ its lane has planned too many bytes
  * ```
  *
- * Each lane plans only a few bytes ahead. So sizes are recent when they are used, and a new read does not wait for the
- * backlog of a large load. Bulk reads never overtake earlier calls, but later calls can overtake them.
+ * Each lane plans only a few bytes ahead, so a new read does not wait for the backlog of a large load. A deferred read is
+ * measured again, because its node may have grown.
+ *
+ * Bulk reads never overtake earlier calls, but later calls can overtake them.
  */
 export class BulkWindow {
   readonly #connection: BulkConnection;
@@ -60,7 +63,6 @@ export class BulkWindow {
   readonly #new: Lane = { reads: new Fifo(), plannedBytes: 0 };
   readonly #deferred: Lane = { reads: new Fifo(), plannedBytes: 0 };
   readonly #ready = new Fifo<BulkRead>();
-  #nowMs = 0;
 
   /** A window belongs to one connection, because another server can have another link, and newer data. */
   constructor(maxInFlight: number, connection: BulkConnection) {
@@ -81,9 +83,8 @@ export class BulkWindow {
     for (const { request } of this.#waiting) yield request;
   }
 
-  /** Takes note of the time, and of the responses that have arrived. Call it before `add` and `next`. */
+  /** Takes note of the responses that have arrived. Call it before `add` and `next`. */
   update(nowMs: number): void {
-    this.#nowMs = nowMs;
     this.#budget.update(nowMs, this.#connection.sessionTimeoutMs());
   }
 
@@ -107,7 +108,6 @@ export class BulkWindow {
       pendingNodes: 0,
       lane: this.#new,
       plannedBytes: 0,
-      measuredAtMs: Number.NEGATIVE_INFINITY,
     };
     this.#waiting.add(read);
     if (!isSizeKnown) this.#new.reads.push(read);
@@ -146,12 +146,11 @@ export class BulkWindow {
   #planAhead(lane: Lane): void {
     const capacityBytes = this.#laneCapacityBytes;
     if (lane.reads.length === 0 || lane.plannedBytes > capacityBytes * REFILL_SHARE) return;
-    const recentMs = this.#budget.limitBytes > MIN_LIMIT_BYTES ? this.#nowMs - MAX_DEFERRAL_MS : this.#nowMs;
     const unmeasured: BulkRead[] = [];
     while (lane.reads.length > 0 && lane.plannedBytes < capacityBytes) {
       const read = lane.reads.shift() as BulkRead;
       plan(read, read.bytes);
-      if (read.request.dataBytes !== undefined || read.measuredAtMs > recentMs) this.#ready.push(read);
+      if (read.request.dataBytes !== undefined) this.#ready.push(read);
       else unmeasured.push(read);
     }
     this.#probes.measure(unmeasured);
@@ -164,7 +163,6 @@ export class BulkWindow {
       const detail = `the response would have ${bytes} bytes, more than ${maxBytes}; read the nodes one by one`;
       request.fail(() => requestError(ErrorCode.THROTTLEDOP, { op: request.operation.name, detail }));
     }
-    read.measuredAtMs = this.#nowMs;
     if (this.#planOrDefer(read, bytes)) this.#ready.push(read);
   }
 
@@ -175,7 +173,9 @@ export class BulkWindow {
       return false;
     }
     const otherBytes = read.lane.plannedBytes - read.plannedBytes;
-    const fits = bytes <= read.plannedBytes || otherBytes < this.#laneCapacityBytes;
+    // The reads of a large load leave space, so that smaller ones still fit and do not join its backlog.
+    const leavesSpace = otherBytes + SPARE_READS * bytes <= this.#laneCapacityBytes + SPARE_BYTES;
+    const fits = bytes <= read.plannedBytes || otherBytes === 0 || leavesSpace;
     plan(read, fits ? bytes : 0);
     if (fits) return true;
     read.bytes = bytes;
