@@ -4,7 +4,7 @@ import { CreateMode, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { ignoring } from "@vivarium/client/internal";
 import { distantProcess } from "../contract/distant-network.ts";
 import type { FaultyProcess } from "../contract/sweep/faulty-process.ts";
-import { AtomicLong } from "../index.ts";
+import { AtomicLong, type OptimisticTransaction, transact } from "../index.ts";
 import { recipeTest, type TestContext } from "../testing/recipe-test.ts";
 import { writerQueuePath } from "./writer-queue.ts";
 
@@ -61,6 +61,24 @@ for (const roundTripMs of [60, 300, 500, 1000]) {
     assert.ok(writes <= 20 * WRITERS, `${WRITERS} increments took ${writes} writes`);
   });
 }
+
+recipeTest("no waiter loses its place while writers with round trips of up to 700 ms take turns", async (context) => {
+  const { server, zk, connect } = context;
+  await zk.create(PATH, null, { makeParents: true });
+  const connecting = Array.from({ length: 24 }, (_, index) => {
+    const { clock, network } = distantProcess(server.clientOptions, { delayMs: 5 + 15 * index });
+    return connect({ clock, network, sessionTimeoutMs: 30_000 });
+  });
+  const clients = await server.advanceUntil(Promise.all(connecting));
+  const rewrite = (tx: OptimisticTransaction) => tx.get(PATH).then(() => tx.set(PATH, "1"));
+  const loops = clients.map(async (client) => {
+    // The first attempt finds the queue, and the second has its turn.
+    for (let call = 0; call < 3; call++) await transact(client, rewrite, { maxAttempts: 2 });
+  });
+  await server.advanceUntil(Promise.allSettled(loops));
+  await server.advanceUntil(Promise.all(clients.map((client) => client.close())));
+  await Promise.all(loops);
+});
 
 /** Selects the waiters that are paused, by their position in a queue of `length` tickets. */
 const victims: Record<string, (position: number, length: number) => boolean> = {

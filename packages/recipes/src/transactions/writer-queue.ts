@@ -330,7 +330,7 @@ export class Ticket {
     this.#history.longestGapMs = Math.max(this.#history.longestGapMs, gapMs);
   }
 
-  /** Deletes all dead tickets of a queue if the one at `suspectPath` is dead. */
+  /** Deletes all dead tickets of a queue if the one at `suspectPath` and the first one are dead. */
   async #check(queue: string, queueStat: Stat | null, suspectPath: string | undefined, now: Stat): Promise<void> {
     if (suspectPath === undefined || this.#checkedQueues.has(queue)) return;
     const isDead = async (path: string, marginMs: number): Promise<boolean> => {
@@ -342,6 +342,9 @@ export class Ticket {
     try {
       if (!(await isDead(suspectPath, 0))) return;
       const { tickets } = await this.#list(queue);
+      // The heartbeats also pause while a distant writer takes over, and distant waiters then renew too late.
+      const [head] = tickets;
+      if (head === undefined || (head !== suspectPath && !(await isDead(head, 0)))) return;
       // Writers that died together made their last renewals up to one interval apart. A ticket that is spared now would
       // get a whole new lifetime from the next heartbeat.
       const areDead = await Promise.all(tickets.map((path) => isDead(path, RENEW_INTERVAL_MS)));
