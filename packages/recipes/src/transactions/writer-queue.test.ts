@@ -113,6 +113,18 @@ recipeTest("a ticket that the client may not read does not block it", async (con
   for (const path of tickets(server)) await zk.delete(path);
 });
 
+recipeTest("a slow callback keeps its turn if the queue's ACL forbids heartbeats", async ({ server, zk, connect }) => {
+  await zk.create(PATH, "0", { makeParents: true });
+  await zk.create(queueOf(zk), null, { mode: CreateMode.CONTAINER, acl: [worldACL(Perms.ALL & ~Perms.WRITE)] });
+  const work = afterConflict(zk, increment);
+  const slow = transact(zk, (tx) => work(tx).then(() => pause(zk.environment.clock, 2000, undefined)), {
+    maxAttempts: 2,
+  });
+  await server.advance(2010);
+  assert.equal(tickets(server).length, 1);
+  await server.advanceUntil(Promise.all([slow, transact(await connect(), increment)]));
+});
+
 recipeTest("concurrent calls of one client have one ticket at a time", async ({ server, connect, zk }) => {
   await zk.create(PATH, "0", { makeParents: true });
   let maxTickets = 0;

@@ -298,7 +298,10 @@ export class Ticket {
 
   /** Also renews the ticket, for older clients. A writer whose ticket is gone thus sends no heartbeat. */
   async #sendHeartbeat(queue: string, { path }: Place): Promise<void> {
-    await this.#zk.multi().setData(path, null).setData(queue, null).commit(SEND_ONCE);
+    const heartbeat = this.#zk.multi().setData(path, null).setData(queue, null);
+    const results = await heartbeat.commit(SEND_ONCE).catch(ignoring(NoAuthError));
+    // Another identity may have created the queue with an ACL that forbids heartbeats.
+    if (results === null) await this.#zk.setData(path, null, SEND_ONCE);
   }
 
   /** Keeps the ticket alive in one queue, and looks for dead tickets if the heartbeats have stopped. */
