@@ -227,6 +227,20 @@ test("the overview counts the items of each kind of queue, also of an idle one",
   ]);
 });
 
+test("the overview does not take an empty node for a service, unless it is beside one and no part of a queue", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  await fixture.server.seed({ "/app/idle-lock": "", "/app/all/stopped": "" });
+  await new ServiceDiscovery(zk, "/app/all", { onError: ignore }).register({ name: "orders" });
+  await new Queue(zk, "/app/all/jobs", { codec: text }).put("a");
+  await zk.ensurePath("/app/all/jobs-dead");
+  const { services } = (await (await fixture.send("GET", "/v1/overview/app")).json()) as Responses["overview"];
+  assert.deepEqual(services, [
+    { path: "/app/all/orders", instances: 1 },
+    { path: "/app/all/stopped", instances: 0 },
+  ]);
+});
+
 test("the overview has the leaders, and only the locks for which a client waits", async (t) => {
   const fixture = await startGateway(t);
   const zk = await fixture.server.connect();

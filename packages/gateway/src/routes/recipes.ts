@@ -164,7 +164,8 @@ const services = route({
   run: ({ zk, path, query, walks, exchange }) =>
     walks.run(exchange, async () => {
       await syncIfRequested(zk, path, query);
-      const found = await findRecipes({ zk, reserveMemory: (bytes) => exchange.reserveMemory(bytes) }, path);
+      const reserveMemory = (bytes: number) => exchange.reserveMemory(bytes);
+      const found = await findRecipes({ zk, reserveMemory, isServiceBase: path !== "/" }, path);
       return jsonReply({ services: found.services, isComplete: found.isComplete });
     }),
 });

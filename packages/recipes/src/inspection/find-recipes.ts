@@ -3,6 +3,7 @@ import { childPath, NoNodeError } from "@vivarium/client";
 import { parentOf } from "@vivarium/client/internal";
 import { NodeNames } from "../locking/index.ts";
 import { semaphoreMutexOf } from "../locks/holder-count.ts";
+import { queueNodesOf } from "../queues/queue-options.ts";
 import { type ContendersView, contendersView, isWaiter } from "./contender-views.ts";
 import { FairSteps } from "./fair-steps.ts";
 import {
@@ -28,7 +29,7 @@ export interface FoundContenders {
 
 /** Each list is sorted by path. */
 export interface FoundRecipes {
-  /** A service without instances is recognized only beside another, or directly below the given path. */
+  /** A service without instances is recognized only beside another, or directly below a known base path. */
   readonly services: { readonly path: string; readonly instances: number }[];
   readonly queues: QueueCounts[];
   readonly elections: FoundContenders[];
@@ -59,9 +60,14 @@ interface Folder {
   readonly seen: Set<string>;
 }
 
+interface SearchOptions extends Omit<InspectionOptions, "limit"> {
+  /** Whether the subtree is meant as a base path of service discovery, so that its empty children are services. */
+  readonly isServiceBase?: boolean;
+}
+
 /** @param top the root of the subtree */
-export function findRecipes(options: Omit<InspectionOptions, "limit">, top: string): Promise<FoundRecipes> {
-  return new Search(startInspection({ ...options, limit: 1 }), top).run();
+export function findRecipes({ isServiceBase, ...options }: SearchOptions, top: string): Promise<FoundRecipes> {
+  return new Search(startInspection({ ...options, limit: 1 }), top).run(isServiceBase ? [top] : []);
 }
 
 class Search {
@@ -78,7 +84,7 @@ class Search {
     this.#top = top;
   }
 
-  async run(): Promise<FoundRecipes> {
+  async run(knownBases: readonly string[]): Promise<FoundRecipes> {
     const steps = new FairSteps<Step>();
     steps.add(() => this.#visit(this.#top, steps));
     while (!steps.isEmpty && this.#stepsLeft > 0) {
@@ -87,10 +93,14 @@ class Search {
       await Promise.all(batch.map((step) => step()));
     }
     const bases = new Set(this.#services.flatMap(({ path, instances }) => (instances > 0 ? parentOf(path) : [])));
-    if (this.#top !== "/") bases.add(this.#top);
+    for (const base of knownBases) bases.add(base);
+    const queueNodes = new Set(this.#queues.flatMap(({ path }) => Object.values(queueNodesOf(path, false))));
+    const services = this.#services.filter(
+      ({ path, instances }) => instances > 0 || (bases.has(parentOf(path)) && !queueNodes.has(path)),
+    );
     const locks = withSemaphoresJoined(this.#contenders.filter(({ type }) => type !== "election"));
     return {
-      services: byPath(this.#services.filter(({ path }) => bases.has(parentOf(path)))),
+      services: byPath(services),
       queues: byPath(this.#queues),
       elections: byPath(this.#contenders.filter(({ type }) => type === "election")),
       locks: byPath(locks.filter(({ waiting }) => waiting > 0)),
