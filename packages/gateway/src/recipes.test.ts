@@ -241,6 +241,22 @@ test("the overview does not take an empty node for a service, unless it is besid
   ]);
 });
 
+test("the overview shows a busy queue once, although it reads the entries and the locks at different times", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  const queue = new Queue(zk, "/q", { codec: text });
+  await queue.put("a");
+  await (await queue.take()).done();
+  // The entry came after the queue was listed. Its lock gives no Stat, like one that is released after it was listed.
+  const acl = [{ perms: Perms.ADMIN, id: { scheme: "world", id: "anyone" } }];
+  await zk.create("/q-locks/queue-0000000001", null, { mode: CreateMode.EPHEMERAL, acl });
+  const { queues } = await overviewOf(fixture);
+  assert.deepEqual(
+    queues.map(({ path }) => path),
+    ["/q"],
+  );
+});
+
 test("the overview has the leaders, and only the locks for which a client waits", async (t) => {
   const fixture = await startGateway(t);
   const zk = await fixture.server.connect();

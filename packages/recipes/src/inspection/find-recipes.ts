@@ -3,6 +3,7 @@ import { childPath, NoNodeError } from "@vivarium/client";
 import { parentOf } from "@vivarium/client/internal";
 import { NodeNames } from "../locking/index.ts";
 import { semaphoreMutexOf } from "../locks/holder-count.ts";
+import { isOwnershipName } from "../queues/claim.ts";
 import { queueNodesOf } from "../queues/queue-options.ts";
 import { type ContendersView, contendersView, isWaiter } from "./contender-views.ts";
 import { FairSteps } from "./fair-steps.ts";
@@ -129,8 +130,7 @@ class Search {
     const { names, total, stat } = children;
     const queue = await queueWith(zk, path, children);
     const waiter = names.find(isWaiter);
-    // Ephemeral nodes with the names of entries are the locks of a queue that is elsewhere.
-    if (queue !== null && (queue.isNested || (await this.#isEphemeral(path, names[0])) !== true)) {
+    if (queue !== null && (queue.isNested || !(await this.#hasQueueLocks(path, names)))) {
       const shardCount = queue.isSharded ? names.length : 0;
       this.#stepsLeft -= shardCount;
       this.#queues.push(await countQueue(zk, queue, children));
@@ -144,6 +144,13 @@ class Search {
       return false;
     }
     return true;
+  }
+
+  /** Whether children with the names of entries are the locks of a queue that is elsewhere. */
+  async #hasQueueLocks(path: string, names: readonly string[]): Promise<boolean> {
+    if (names.some(isOwnershipName)) return true;
+    // The child is often gone already if the queue is busy.
+    return (await this.#isEphemeral(path, names[0])) ?? path.endsWith(queueNodesOf("", false).locks);
   }
 
   /** Returns undefined if there is no such child, or if the caller may not read it. */

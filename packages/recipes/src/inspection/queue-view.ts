@@ -1,6 +1,7 @@
 import { CodecError, childPath, NoAuthError, type ZooKeeper } from "@vivarium/client";
 import { mapKeyOf } from "../core/hash.ts";
 import { compareSequence } from "../locking/index.ts";
+import { isOwnershipName } from "../queues/claim.ts";
 import { isDeadLetterName, parseDeadLetter } from "../queues/dead-letters.ts";
 import { unwrap } from "../queues/entry-body.ts";
 import { type Entry, inOrder, parseAnyEntry } from "../queues/entry-names.ts";
@@ -96,7 +97,9 @@ async function isNestedAt(zk: ZooKeeper, path: string): Promise<boolean> {
 async function hasQueueNeighbors(zk: ZooKeeper, path: string): Promise<boolean> {
   const { locks, deadLetters } = queueNodesOf(path, false);
   const [taken, dead] = await Promise.all([locks, deadLetters].map((parent) => sampleChildren(zk, parent, 1)));
-  return taken?.total === 0 || dead?.names.every(isDeadLetterName) === true;
+  // A busy queue can have a new item, and a lock for it, by now.
+  const isLockName = (name: string) => parseAnyEntry(name) !== undefined || isOwnershipName(name);
+  return taken?.names.every(isLockName) === true || dead?.names.every(isDeadLetterName) === true;
 }
 
 /** Returns the queue whose entries, locks or dead letters have this parent, if any. */
