@@ -257,6 +257,14 @@ test("the overview shows a busy queue once, although it reads the entries and th
   );
 });
 
+test("the overview searches folders whose names end like sequential nodes", async (t) => {
+  const fixture = await startGateway(t);
+  await fixture.server.seed({ "/accounts/111111111111": "data" });
+  await new Queue(await fixture.server.connect(), "/accounts/222222222222/jobs", { codec: text }).put("a");
+  const { queues } = await overviewOf(fixture);
+  assert.deepEqual(queues, [{ path: "/accounts/222222222222/jobs", items: 1, running: 0, dead: 0 }]);
+});
+
 test("the overview has the leaders, and only the locks for which a client waits", async (t) => {
   const fixture = await startGateway(t);
   const zk = await fixture.server.connect();

@@ -1,5 +1,5 @@
 /** A bounded search of a subtree for the services, queues, elections and contended locks of applications. */
-import { childPath, NoNodeError } from "@vivarium/client";
+import { childPath, NoAuthError, NoNodeError } from "@vivarium/client";
 import { parentOf } from "@vivarium/client/internal";
 import { NodeNames } from "../locking/index.ts";
 import { semaphoreMutexOf } from "../locks/holder-count.ts";
@@ -12,6 +12,7 @@ import {
   type ChildrenSample,
   type Inspection,
   type InspectionOptions,
+  readEach,
   readIfExists,
   sampleChildren,
   startInspection,
@@ -50,6 +51,8 @@ const FIRST_LISTING = 32;
 const MAX_PATH_LENGTH = 1024;
 /** Of a lock with more nodes, the order is not determined. */
 const MAX_SORTED_CONTENDERS = 2000;
+/** The number of children that stand for all, if the server cannot count descendants cheaply. */
+const SAMPLED_LEAVES = 4;
 const SERVER_NODES = "/zookeeper";
 
 type Step = () => Promise<void>;
@@ -112,8 +115,7 @@ class Search {
   async #visit(path: string, parentSteps: FairSteps<Step>): Promise<void> {
     const children = await this.#list(path, FIRST_LISTING);
     if (children === null || (path !== "/" && (await this.#recognize(path, children)))) return;
-    // Sequential nodes belong to some recipe, and have no other one below them.
-    if (children.names.every((name) => NodeNames.isForeign(name))) return;
+    if (await this.#hasOnlySequentialLeaves(path, children.names)) return;
     this.#addChildren({ path, steps: new FairSteps(parentSteps), seen: new Set() }, children);
   }
 
@@ -193,17 +195,36 @@ class Search {
     if (children !== null) this.#addChildren(folder, children);
   }
 
+  /** Such children belong to some recipe. Their names do not suffice, because the id of an account can look the same. */
+  async #hasOnlySequentialLeaves(path: string, names: readonly string[]): Promise<boolean> {
+    if (names.length === 0) return true;
+    if (!names.every((name) => NodeNames.isForeign(name))) return false;
+    const counts = await this.#countBelow(path);
+    if (counts !== undefined) return counts.hasOnlyLeaves;
+    const { zk } = this.#inspection;
+    const samples = await readEach(names.slice(0, SAMPLED_LEAVES), (name) =>
+      readIfExists(zk, childPath(path, name), 0),
+    );
+    return samples.every(({ stat }) => !stat?.numChildren);
+  }
+
   /** Whether a folder has many children that are all leaves. Only an empty service or an empty queue is a leaf. */
   async #hasOnlyData(path: string): Promise<boolean> {
+    if (path === this.#top || this.#queues.some((queue) => parentOf(queue.path) === path)) return false;
+    const counts = await this.#countBelow(path);
+    return counts?.hasOnlyLeaves === true && counts.descendants > NAMES_PER_STEP;
+  }
+
+  /** Returns undefined if the descendants cannot be counted cheaply, or if the node has become missing or unreadable. */
+  async #countBelow(path: string): Promise<{ descendants: number; hasOnlyLeaves: boolean } | undefined> {
     const { zk } = this.#inspection;
     // Apache ZooKeeper scans its whole tree to count the descendants of a node.
-    if (path === this.#top || (await zk.features()).length === 0) return false;
-    if (this.#queues.some((queue) => parentOf(queue.path) === path)) return false;
+    if ((await zk.features()).length === 0) return undefined;
     try {
       const [stat, descendants] = await Promise.all([zk.exists(path), zk.getAllChildrenNumber(path)]);
-      return descendants > NAMES_PER_STEP && descendants === stat?.numChildren;
+      return { descendants, hasOnlyLeaves: descendants === stat?.numChildren };
     } catch (error) {
-      if (error instanceof NoNodeError) return true;
+      if (error instanceof NoNodeError || error instanceof NoAuthError) return undefined;
       throw error;
     }
   }
