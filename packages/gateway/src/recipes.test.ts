@@ -265,6 +265,19 @@ test("the overview searches folders whose names end like sequential nodes", asyn
   assert.deepEqual(queues, [{ path: "/accounts/222222222222/jobs", items: 1, running: 0, dead: 0 }]);
 });
 
+test("locks with huge names make the search incomplete, and do not exhaust the gateway's memory", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  await new ServiceDiscovery(zk, "/services", { onError: ignore }).register({ name: "orders" });
+  const options = { mode: CreateMode.EPHEMERAL_SEQUENTIAL, makeParents: true };
+  for (let index = 0; index < 40; index++) {
+    await zk.create(`/locks/${index % 8}a/_c_${"a".repeat(900_000)}-lock-`, null, options);
+  }
+  const { services, isComplete } = await overviewOf(fixture);
+  assert.deepEqual(services, [{ path: "/services/orders", instances: 1 }]);
+  assert.equal(isComplete, false);
+});
+
 test("the overview has the leaders, and only the locks for which a client waits", async (t) => {
   const fixture = await startGateway(t);
   const zk = await fixture.server.connect();

@@ -53,7 +53,11 @@ const MAX_PATH_LENGTH = 1024;
 const MAX_SORTED_CONTENDERS = 2000;
 /** The number of children that stand for all, if the server cannot count descendants cheaply. */
 const SAMPLED_LEAVES = 4;
+/** The most memory for names that a search holds at a time. A step that needs more is given up. */
+const MAX_MEMORY_BYTES = 16 << 20;
 const SERVER_NODES = "/zookeeper";
+
+class MemoryLimitError extends Error {}
 
 type Step = () => Promise<void>;
 
@@ -82,6 +86,9 @@ class Search {
   readonly #contenders: FoundContenders[] = [];
   #stepsLeft = MAX_STEPS;
   #hasSkipped = false;
+  #usedBytes = 0;
+  /** The peak of `#usedBytes`, because a reservation lasts until the search ends. */
+  #reservedBytes = 0;
 
   constructor(inspection: Inspection, top: string) {
     this.#inspection = inspection;
@@ -94,7 +101,7 @@ class Search {
     while (!steps.isEmpty && this.#stepsLeft > 0) {
       const batch = Array.from({ length: CONCURRENT_STEPS }, () => steps.take() ?? []).flat();
       this.#stepsLeft -= batch.length;
-      await Promise.all(batch.map((step) => step()));
+      await Promise.all(batch.map((step) => this.#take(step)));
     }
     const bases = new Set(this.#services.flatMap(({ path, instances }) => (instances > 0 ? parentOf(path) : [])));
     for (const base of knownBases) bases.add(base);
@@ -110,6 +117,23 @@ class Search {
       locks: byPath(locks.filter(({ waiting }) => waiting > 0)),
       isComplete: steps.isEmpty && !this.#hasSkipped,
     };
+  }
+
+  async #take(step: Step): Promise<void> {
+    try {
+      await step();
+    } catch (error) {
+      if (!(error instanceof MemoryLimitError)) throw error;
+      this.#hasSkipped = true;
+    }
+  }
+
+  #useMemory(bytes: number): void {
+    if (this.#usedBytes + bytes > MAX_MEMORY_BYTES) throw new MemoryLimitError();
+    this.#usedBytes += bytes;
+    if (this.#usedBytes <= this.#reservedBytes) return;
+    this.#inspection.reserveMemory(this.#usedBytes - this.#reservedBytes);
+    this.#reservedBytes = this.#usedBytes;
   }
 
   async #visit(path: string, parentSteps: FairSteps<Step>): Promise<void> {
@@ -167,9 +191,23 @@ class Search {
       return;
     }
     this.#stepsLeft -= Math.floor(count / NAMES_PER_STEP);
-    const { type, total, holders, contenders } = await contendersView(this.#inspection, path);
+    const { type, total, holders, contenders } = await this.#viewContenders(path);
     const holder = contenders[0]?.data?.text ?? null;
     if (total > 0) this.#contenders.push({ path, type, holders, waiting: total - holders, holder });
+  }
+
+  /** The names of the contenders are not kept, so the next lock can reuse their memory. */
+  async #viewContenders(path: string): Promise<ContendersView> {
+    let viewBytes = 0;
+    const reserveMemory = (bytes: number) => {
+      this.#useMemory(bytes);
+      viewBytes += bytes;
+    };
+    try {
+      return await contendersView({ ...this.#inspection, reserveMemory }, path);
+    } finally {
+      this.#usedBytes -= viewBytes;
+    }
   }
 
   #addChildren(folder: Folder, { names, total }: ChildrenSample): void {
@@ -179,7 +217,7 @@ class Search {
       const child = childPath(path, name);
       if (child.length > MAX_PATH_LENGTH) this.#hasSkipped = true;
       else if (!seen.has(name)) {
-        this.#inspection.reserveMemory(bytesOfNames([name, child]));
+        this.#useMemory(bytesOfNames([name, child]));
         seen.add(name);
         if (child !== SERVER_NODES) steps.add(() => this.#visit(child, steps));
       }
