@@ -117,7 +117,8 @@ export class Servers {
    * response.
    */
   readonly #commandCache = new Map<string, CacheEntry>();
-  readonly #chroot: string;
+  /** The chroot in the gateway's connect string, or an empty string. */
+  readonly chroot: string;
   readonly #known = new KnownMembership();
   /** The latest state of the members, and of the servers in the connect string, which have no ID. */
   #previousServers: readonly ServerView[] = [];
@@ -125,7 +126,7 @@ export class Servers {
   constructor(options: ServersOptions) {
     this.#options = options;
     const { chroot } = parseConnectString(options.connectString);
-    this.#chroot = chroot;
+    this.chroot = chroot;
   }
 
   /** Learns the members and their client addresses in the background, before the ensemble may lose its quorum. */
@@ -145,12 +146,12 @@ export class Servers {
 
   /** Converts a client path to a server path by prepending the chroot. */
   toServerPath(path: string): string {
-    return path === "/" ? this.#chroot || "/" : `${this.#chroot}${path}`;
+    return path === "/" ? this.chroot || "/" : `${this.chroot}${path}`;
   }
 
   /** Converts server paths to client paths, dropping those outside the chroot. */
   toClientPaths(paths: readonly string[]): string[] {
-    const chroot = this.#chroot;
+    const chroot = this.chroot;
     return paths.filter((path) => path.startsWith(`${chroot}/`)).map((path) => path.slice(chroot.length));
   }
 

@@ -57,7 +57,7 @@ export const recipeSteps = {
     const hostPort = `${server.hostPort}/overview`;
     await page.goto((await startGateway({ hostPort })).base);
     await region(page, "Ensemble").getByText("1 of 1 server serving").waitFor();
-    await region(page, "Add sample data").getByText(`sample-data.mjs ${server.hostPort}`).waitFor();
+    await region(page, "Add sample data").getByText(`sample-data.mjs ${hostPort}`).waitFor();
     await assertAccessible(page, axe, "the overview of an empty server");
 
     const workers = await createSampleData(hostPort);

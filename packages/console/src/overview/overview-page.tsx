@@ -38,6 +38,7 @@ export function OverviewPage({ base }: { readonly base: string }) {
     ...(found === undefined ? [] : applicationProblems(found)),
   ];
   const addresses = ensemble.value?.servers.flatMap(({ client }) => client ?? []) ?? [];
+  const connectString = (addresses.join() || "HOST:PORT") + (ensemble.value?.chroot ?? "");
   return (
     <main class="overview">
       <div class="page-head">
@@ -51,7 +52,7 @@ export function OverviewPage({ base }: { readonly base: string }) {
       {problem !== undefined && <p class="problem">{problem}</p>}
       {found?.isComplete === false && <IncompleteSearch />}
       <div class="cards">
-        {found?.isEmpty ? <FirstSteps servers={addresses.join() || "HOST:PORT"} /> : found && <Recipes {...found} />}
+        {found?.isEmpty ? <FirstSteps servers={connectString} /> : found && <Recipes {...found} />}
       </div>
     </main>
   );

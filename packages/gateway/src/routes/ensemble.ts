@@ -36,6 +36,7 @@ export const EnsembleResponse = z.object({
   membership: z.enum(["current", "lastKnown", "unknown"]),
   quorum: Quorum.nullable().describe("Null for a standalone server, and if the membership is unknown."),
   servers: z.array(Server),
+  chroot: z.string().describe("The chroot in the gateway's connect string. Empty if it has none."),
   problems: Problems,
 });
 
@@ -51,7 +52,14 @@ const view = route({
   },
   async run({ zk, servers }) {
     const { config, membership, quorum, servers: serverStatuses, problems } = await servers.view(zk);
-    return jsonReply({ version: config?.version ?? null, membership, quorum, servers: serverStatuses, problems });
+    return jsonReply({
+      version: config?.version ?? null,
+      membership,
+      quorum,
+      servers: serverStatuses,
+      chroot: servers.chroot,
+      problems,
+    });
   },
 });
 
