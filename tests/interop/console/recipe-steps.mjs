@@ -281,6 +281,20 @@ export const recipeSteps = {
     assert.deepEqual(await names(), []);
   },
 
+  async "a queue is not moved while an item is running"({ page, gateway, connectClient }) {
+    const queue = new Queue(await connectClient(), "/working/old", { codec: text });
+    await queue.put("job");
+    const job = await queue.take();
+    await open(page, gateway, "/nodes/working/old");
+    await button(page, "Copy or move").click();
+    await page.getByLabel("To", { exact: true }).fill("/working/new");
+    await page.getByLabel("Move: delete").check();
+    await button(page.getByRole("dialog"), "Move").click();
+    await page.getByText("Nothing was changed").waitFor();
+    await job.done();
+    await confirm(page, "Move");
+  },
+
   async "a node that is only named like the locks of a queue is not moved"({ page, gateway, connectClient }) {
     const zk = await connectClient();
     for (const path of ["/shelf/config", "/shelf-locks/report"]) await zk.create(path, "", { makeParents: true });

@@ -7,7 +7,7 @@ import { formatCount } from "../components/format.ts";
 import { notify } from "../components/notices.tsx";
 import type { Task } from "../components/task.ts";
 import { childOf, createNode } from "../gateway/nodes.ts";
-import { QueueSiblingsField, useQueueSiblings } from "../recipes/queue-siblings.tsx";
+import { checkNoItemIsRunning, QueueSiblingsField, useQueueSiblings } from "../recipes/queue-siblings.tsx";
 import { goToNode } from "../router.ts";
 import { NewAclField, OWN_ACL, useNewAcl } from "./new-acl.tsx";
 import { copySubtrees, deleteSubtrees, MAX_PREVIEW_NAMES, type SubtreeSummary, summarizeSubtree } from "./subtree.ts";
@@ -104,6 +104,7 @@ export function CopyDialog({ path }: { readonly path: string }) {
   const needsAcl = missingParents?.length !== 0;
   const isReady = to !== path && siblings.found !== undefined && (!needsAcl || newAcl.chosen !== undefined);
   const submit = async (task: Task) => {
+    if (moves && finished.size === 0) await checkNoItemIsRunning(siblings.included, task.signal);
     // Another client may delete a parent after the check. It is then not recreated with the open ACL by default.
     const parentAcl = newAcl.chosen?.acl ?? OWN_ACL;
     const copies = roots.map((from) => ({ from, to: to + from.slice(path.length), moves, parentAcl }));

@@ -5,7 +5,8 @@ import { hasErrorCode } from "../gateway/request.ts";
 import { tree } from "../tree/node-tree.ts";
 
 /** See `queueNodesOf` in the recipes. */
-const SUFFIXES = ["-dead", "-locks"];
+const LOCKS_SUFFIX = "-locks";
+const SUFFIXES = ["-dead", LOCKS_SUFFIX];
 
 interface Sibling {
   readonly path: string;
@@ -35,6 +36,16 @@ async function findSiblings(roots: readonly string[], signal: AbortSignal): Prom
     siblings.push(...(await Promise.all(candidates.map((path) => siblingAt(root, path, signal)))).flat());
   }
   return siblings;
+}
+
+/**
+ * Throws if the locks among these siblings are in use. A move refuses them too, but only after it has taken the running items
+ * from their consumers.
+ */
+export async function checkNoItemIsRunning(siblings: readonly string[], signal: AbortSignal): Promise<void> {
+  const locks = siblings.find((path) => path.endsWith(LOCKS_SUFFIX));
+  if (locks === undefined || (await readNode(locks, signal)).stat.numChildren === 0) return;
+  throw new Error(`Nothing was changed: ${locks} is in use. Stop the queue's consumers, and try again.`);
 }
 
 export interface QueueSiblings {
