@@ -227,6 +227,57 @@ test("the overview counts the items of each kind of queue, also of an idle one",
   ]);
 });
 
+test("the overview does not take an empty node for a service, unless it is beside one and no part of a queue", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  await fixture.server.seed({ "/app/idle-lock": "", "/app/all/stopped": "" });
+  await new ServiceDiscovery(zk, "/app/all", { onError: ignore }).register({ name: "orders" });
+  await new Queue(zk, "/app/all/jobs", { codec: text }).put("a");
+  await zk.ensurePath("/app/all/jobs-dead");
+  const { services } = (await (await fixture.send("GET", "/v1/overview/app")).json()) as Responses["overview"];
+  assert.deepEqual(services, [
+    { path: "/app/all/orders", instances: 1 },
+    { path: "/app/all/stopped", instances: 0 },
+  ]);
+});
+
+test("the overview shows a busy queue once, although it reads the entries and the locks at different times", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  const queue = new Queue(zk, "/q", { codec: text });
+  await queue.put("a");
+  await (await queue.take()).done();
+  // The entry came after the queue was listed. Its lock gives no Stat, like one that is released after it was listed.
+  const acl = [{ perms: Perms.ADMIN, id: { scheme: "world", id: "anyone" } }];
+  await zk.create("/q-locks/queue-0000000001", null, { mode: CreateMode.EPHEMERAL, acl });
+  const { queues } = await overviewOf(fixture);
+  assert.deepEqual(
+    queues.map(({ path }) => path),
+    ["/q"],
+  );
+});
+
+test("the overview searches folders whose names end like sequential nodes", async (t) => {
+  const fixture = await startGateway(t);
+  await fixture.server.seed({ "/accounts/111111111111": "data" });
+  await new Queue(await fixture.server.connect(), "/accounts/222222222222/jobs", { codec: text }).put("a");
+  const { queues } = await overviewOf(fixture);
+  assert.deepEqual(queues, [{ path: "/accounts/222222222222/jobs", items: 1, running: 0, dead: 0 }]);
+});
+
+test("locks with huge names make the search incomplete, and do not exhaust the gateway's memory", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  await new ServiceDiscovery(zk, "/services", { onError: ignore }).register({ name: "orders" });
+  const options = { mode: CreateMode.EPHEMERAL_SEQUENTIAL, makeParents: true };
+  for (let index = 0; index < 40; index++) {
+    await zk.create(`/locks/${index % 8}a/_c_${"a".repeat(900_000)}-lock-`, null, options);
+  }
+  const { services, isComplete } = await overviewOf(fixture);
+  assert.deepEqual(services, [{ path: "/services/orders", instances: 1 }]);
+  assert.equal(isComplete, false);
+});
+
 test("the overview has the leaders, and only the locks for which a client waits", async (t) => {
   const fixture = await startGateway(t);
   const zk = await fixture.server.connect();

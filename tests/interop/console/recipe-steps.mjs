@@ -57,7 +57,7 @@ export const recipeSteps = {
     const hostPort = `${server.hostPort}/overview`;
     await page.goto((await startGateway({ hostPort })).base);
     await region(page, "Ensemble").getByText("1 of 1 server serving").waitFor();
-    await region(page, "Add sample data").getByText(`sample-data.mjs ${server.hostPort}`).waitFor();
+    await region(page, "Add sample data").getByText(`sample-data.mjs ${hostPort}`).waitFor();
     await assertAccessible(page, axe, "the overview of an empty server");
 
     const workers = await createSampleData(hostPort);
@@ -279,6 +279,20 @@ export const recipeSteps = {
     await page.getByRole("dialog").getByText("5 nodes").waitFor();
     await confirm(page, "Delete");
     assert.deepEqual(await names(), []);
+  },
+
+  async "a queue is not moved while an item is running"({ page, gateway, connectClient }) {
+    const queue = new Queue(await connectClient(), "/working/old", { codec: text });
+    await queue.put("job");
+    const job = await queue.take();
+    await open(page, gateway, "/nodes/working/old");
+    await button(page, "Copy or move").click();
+    await page.getByLabel("To", { exact: true }).fill("/working/new");
+    await page.getByLabel("Move: delete").check();
+    await button(page.getByRole("dialog"), "Move").click();
+    await page.getByText("Nothing was changed").waitFor();
+    await job.done();
+    await confirm(page, "Move");
   },
 
   async "a node that is only named like the locks of a queue is not moved"({ page, gateway, connectClient }) {

@@ -1,8 +1,10 @@
 /** A bounded search of a subtree for the services, queues, elections and contended locks of applications. */
-import { childPath, NoNodeError } from "@vivarium/client";
+import { childPath, NoAuthError, NoNodeError } from "@vivarium/client";
 import { parentOf } from "@vivarium/client/internal";
 import { NodeNames } from "../locking/index.ts";
 import { semaphoreMutexOf } from "../locks/holder-count.ts";
+import { isOwnershipName } from "../queues/claim.ts";
+import { queueNodesOf } from "../queues/queue-options.ts";
 import { type ContendersView, contendersView, isWaiter } from "./contender-views.ts";
 import { FairSteps } from "./fair-steps.ts";
 import {
@@ -10,6 +12,7 @@ import {
   type ChildrenSample,
   type Inspection,
   type InspectionOptions,
+  readEach,
   readIfExists,
   sampleChildren,
   startInspection,
@@ -28,7 +31,7 @@ export interface FoundContenders {
 
 /** Each list is sorted by path. */
 export interface FoundRecipes {
-  /** A service without instances is recognized only beside another, or directly below the given path. */
+  /** A service without instances is recognized only beside another, or directly below a known base path. */
   readonly services: { readonly path: string; readonly instances: number }[];
   readonly queues: QueueCounts[];
   readonly elections: FoundContenders[];
@@ -48,7 +51,13 @@ const FIRST_LISTING = 32;
 const MAX_PATH_LENGTH = 1024;
 /** Of a lock with more nodes, the order is not determined. */
 const MAX_SORTED_CONTENDERS = 2000;
+/** The number of children that stand for all, if the server cannot count descendants cheaply. */
+const SAMPLED_LEAVES = 4;
+/** The most memory for names that a search holds at a time. A step that needs more is given up. */
+const MAX_MEMORY_BYTES = 16 << 20;
 const SERVER_NODES = "/zookeeper";
+
+class MemoryLimitError extends Error {}
 
 type Step = () => Promise<void>;
 
@@ -59,9 +68,14 @@ interface Folder {
   readonly seen: Set<string>;
 }
 
+interface SearchOptions extends Omit<InspectionOptions, "limit"> {
+  /** Whether the subtree is meant as a base path of service discovery, so that its empty children are services. */
+  readonly isServiceBase?: boolean;
+}
+
 /** @param top the root of the subtree */
-export function findRecipes(options: Omit<InspectionOptions, "limit">, top: string): Promise<FoundRecipes> {
-  return new Search(startInspection({ ...options, limit: 1 }), top).run();
+export function findRecipes({ isServiceBase, ...options }: SearchOptions, top: string): Promise<FoundRecipes> {
+  return new Search(startInspection({ ...options, limit: 1 }), top).run(isServiceBase ? [top] : []);
 }
 
 class Search {
@@ -72,25 +86,32 @@ class Search {
   readonly #contenders: FoundContenders[] = [];
   #stepsLeft = MAX_STEPS;
   #hasSkipped = false;
+  #usedBytes = 0;
+  /** The peak of `#usedBytes`, because a reservation lasts until the search ends. */
+  #reservedBytes = 0;
 
   constructor(inspection: Inspection, top: string) {
     this.#inspection = inspection;
     this.#top = top;
   }
 
-  async run(): Promise<FoundRecipes> {
+  async run(knownBases: readonly string[]): Promise<FoundRecipes> {
     const steps = new FairSteps<Step>();
     steps.add(() => this.#visit(this.#top, steps));
     while (!steps.isEmpty && this.#stepsLeft > 0) {
       const batch = Array.from({ length: CONCURRENT_STEPS }, () => steps.take() ?? []).flat();
       this.#stepsLeft -= batch.length;
-      await Promise.all(batch.map((step) => step()));
+      await Promise.all(batch.map((step) => this.#take(step)));
     }
     const bases = new Set(this.#services.flatMap(({ path, instances }) => (instances > 0 ? parentOf(path) : [])));
-    if (this.#top !== "/") bases.add(this.#top);
+    for (const base of knownBases) bases.add(base);
+    const queueNodes = new Set(this.#queues.flatMap(({ path }) => Object.values(queueNodesOf(path, false))));
+    const services = this.#services.filter(
+      ({ path, instances }) => instances > 0 || (bases.has(parentOf(path)) && !queueNodes.has(path)),
+    );
     const locks = withSemaphoresJoined(this.#contenders.filter(({ type }) => type !== "election"));
     return {
-      services: byPath(this.#services.filter(({ path }) => bases.has(parentOf(path)))),
+      services: byPath(services),
       queues: byPath(this.#queues),
       elections: byPath(this.#contenders.filter(({ type }) => type === "election")),
       locks: byPath(locks.filter(({ waiting }) => waiting > 0)),
@@ -98,11 +119,27 @@ class Search {
     };
   }
 
+  async #take(step: Step): Promise<void> {
+    try {
+      await step();
+    } catch (error) {
+      if (!(error instanceof MemoryLimitError)) throw error;
+      this.#hasSkipped = true;
+    }
+  }
+
+  #useMemory(bytes: number): void {
+    if (this.#usedBytes + bytes > MAX_MEMORY_BYTES) throw new MemoryLimitError();
+    this.#usedBytes += bytes;
+    if (this.#usedBytes <= this.#reservedBytes) return;
+    this.#inspection.reserveMemory(this.#usedBytes - this.#reservedBytes);
+    this.#reservedBytes = this.#usedBytes;
+  }
+
   async #visit(path: string, parentSteps: FairSteps<Step>): Promise<void> {
     const children = await this.#list(path, FIRST_LISTING);
     if (children === null || (path !== "/" && (await this.#recognize(path, children)))) return;
-    // Sequential nodes belong to some recipe, and have no other one below them.
-    if (children.names.every((name) => NodeNames.isForeign(name))) return;
+    if (await this.#hasOnlySequentialLeaves(path, children.names)) return;
     this.#addChildren({ path, steps: new FairSteps(parentSteps), seen: new Set() }, children);
   }
 
@@ -119,8 +156,7 @@ class Search {
     const { names, total, stat } = children;
     const queue = await queueWith(zk, path, children);
     const waiter = names.find(isWaiter);
-    // Ephemeral nodes with the names of entries are the locks of a queue that is elsewhere.
-    if (queue !== null && (queue.isNested || (await this.#isEphemeral(path, names[0])) !== true)) {
+    if (queue !== null && (queue.isNested || !(await this.#hasQueueLocks(path, names)))) {
       const shardCount = queue.isSharded ? names.length : 0;
       this.#stepsLeft -= shardCount;
       this.#queues.push(await countQueue(zk, queue, children));
@@ -136,6 +172,13 @@ class Search {
     return true;
   }
 
+  /** Whether children with the names of entries are the locks of a queue that is elsewhere. */
+  async #hasQueueLocks(path: string, names: readonly string[]): Promise<boolean> {
+    if (names.some(isOwnershipName)) return true;
+    // The child is often gone already if the queue is busy.
+    return (await this.#isEphemeral(path, names[0])) ?? path.endsWith(queueNodesOf("", false).locks);
+  }
+
   /** Returns undefined if there is no such child, or if the caller may not read it. */
   async #isEphemeral(parent: string, name: string | undefined): Promise<boolean | undefined> {
     const node = name === undefined ? undefined : await readIfExists(this.#inspection.zk, childPath(parent, name), 0);
@@ -148,9 +191,23 @@ class Search {
       return;
     }
     this.#stepsLeft -= Math.floor(count / NAMES_PER_STEP);
-    const { type, total, holders, contenders } = await contendersView(this.#inspection, path);
+    const { type, total, holders, contenders } = await this.#viewContenders(path);
     const holder = contenders[0]?.data?.text ?? null;
     if (total > 0) this.#contenders.push({ path, type, holders, waiting: total - holders, holder });
+  }
+
+  /** The names of the contenders are not kept, so the next lock can reuse their memory. */
+  async #viewContenders(path: string): Promise<ContendersView> {
+    let viewBytes = 0;
+    const reserveMemory = (bytes: number) => {
+      this.#useMemory(bytes);
+      viewBytes += bytes;
+    };
+    try {
+      return await contendersView({ ...this.#inspection, reserveMemory }, path);
+    } finally {
+      this.#usedBytes -= viewBytes;
+    }
   }
 
   #addChildren(folder: Folder, { names, total }: ChildrenSample): void {
@@ -160,7 +217,7 @@ class Search {
       const child = childPath(path, name);
       if (child.length > MAX_PATH_LENGTH) this.#hasSkipped = true;
       else if (!seen.has(name)) {
-        this.#inspection.reserveMemory(bytesOfNames([name, child]));
+        this.#useMemory(bytesOfNames([name, child]));
         seen.add(name);
         if (child !== SERVER_NODES) steps.add(() => this.#visit(child, steps));
       }
@@ -176,17 +233,36 @@ class Search {
     if (children !== null) this.#addChildren(folder, children);
   }
 
+  /** Such children belong to some recipe. Their names do not suffice, because the id of an account can look the same. */
+  async #hasOnlySequentialLeaves(path: string, names: readonly string[]): Promise<boolean> {
+    if (names.length === 0) return true;
+    if (!names.every((name) => NodeNames.isForeign(name))) return false;
+    const counts = await this.#countBelow(path);
+    if (counts !== undefined) return counts.hasOnlyLeaves;
+    const { zk } = this.#inspection;
+    const samples = await readEach(names.slice(0, SAMPLED_LEAVES), (name) =>
+      readIfExists(zk, childPath(path, name), 0),
+    );
+    return samples.every(({ stat }) => !stat?.numChildren);
+  }
+
   /** Whether a folder has many children that are all leaves. Only an empty service or an empty queue is a leaf. */
   async #hasOnlyData(path: string): Promise<boolean> {
+    if (path === this.#top || this.#queues.some((queue) => parentOf(queue.path) === path)) return false;
+    const counts = await this.#countBelow(path);
+    return counts?.hasOnlyLeaves === true && counts.descendants > NAMES_PER_STEP;
+  }
+
+  /** Returns undefined if the descendants cannot be counted cheaply, or if the node has become missing or unreadable. */
+  async #countBelow(path: string): Promise<{ descendants: number; hasOnlyLeaves: boolean } | undefined> {
     const { zk } = this.#inspection;
     // Apache ZooKeeper scans its whole tree to count the descendants of a node.
-    if (path === this.#top || (await zk.features()).length === 0) return false;
-    if (this.#queues.some((queue) => parentOf(queue.path) === path)) return false;
+    if ((await zk.features()).length === 0) return undefined;
     try {
       const [stat, descendants] = await Promise.all([zk.exists(path), zk.getAllChildrenNumber(path)]);
-      return descendants > NAMES_PER_STEP && descendants === stat?.numChildren;
+      return { descendants, hasOnlyLeaves: descendants === stat?.numChildren };
     } catch (error) {
-      if (error instanceof NoNodeError) return true;
+      if (error instanceof NoNodeError || error instanceof NoAuthError) return undefined;
       throw error;
     }
   }
