@@ -14,11 +14,12 @@ import { type MachineDriver, type MachineOptions, SessionMachine } from "./sessi
 import type { SleepDetector } from "./sleep-detector.ts";
 import { type GuardedSession, guard, unguard } from "./stall-guard.ts";
 
-/** A new output buffer is sized from the last write, within these bounds, so that an idle client holds little memory. */
+/**
+ * A new output buffer is sized from the last write, within these bounds, and a larger one is released after its write. An idle
+ * client must hold little memory, because a gateway has one for each identity.
+ */
 const MIN_OUTPUT_BYTES = 1024;
 const MAX_OUTPUT_BYTES = 64 * 1024;
-/** An output buffer that grew beyond this size is released after the write. */
-const MAX_RETAINED_OUTPUT_BYTES = 1024 * 1024;
 /** The size limit for the response to a probe. The response to `srvr` is about 300 bytes. */
 const MAX_PROBE_RESPONSE_BYTES = 4096;
 /** The error codes which mean that nothing at the server's address has reacted. */
@@ -376,7 +377,7 @@ export class Driver implements MachineDriver, GuardedSession {
     counters.flushes++;
     counters.sentBytes += output.length;
     const full = !connection.write(output.written());
-    if (connection.bufferedBytes > 0 || output.bytes.length > MAX_RETAINED_OUTPUT_BYTES) this.#replaceOutputBuffer();
+    if (connection.bufferedBytes > 0 || output.bytes.length > MAX_OUTPUT_BYTES) this.#replaceOutputBuffer();
     else output.reset();
     this.machine.sent(full && connection.bufferedBytes > 0, nowMs);
     // Sending starts the wait for a response, so the timer may now have to fire earlier.

@@ -56,6 +56,7 @@ export interface Handshake {
 
 /** The limit for unflushed output. While it is reached, requests stay queued and are not encoded. */
 const OUTPUT_LIMIT_BYTES = 1024 * 1024;
+const EMPTY = new Uint8Array(0);
 const MAX_XID = 0x7fffffff;
 const HEADER_BYTES = 12;
 const LOGIN_XID = 0;
@@ -105,7 +106,7 @@ export class Exchange {
   readonly #owner: ExchangeOwner;
   readonly #negotiation: Negotiation;
   readonly #restorer: WatchRestorer;
-  readonly #reader = new Reader(new Uint8Array(0));
+  readonly #reader = new Reader(EMPTY);
   #frames: FrameBuffer;
   #xid = 0;
   /** When each unanswered ping was sent, oldest first. */
@@ -339,7 +340,10 @@ export class Exchange {
 
   /** Handles one packet. Returns false if no complete packet is buffered. */
   receive(nowMs: number): boolean {
-    if (!this.#nextFrame()) return false;
+    if (!this.#nextFrame()) {
+      this.#releaseInput();
+      return false;
+    }
     const reader = this.#nextReader();
     const xid = reader.int();
     const zxid = reader.number();
@@ -364,6 +368,12 @@ export class Exchange {
         this.#handleResponse(reader, xid, zxid, err);
     }
     return true;
+  }
+
+  /** An idle client must not keep its last reply, which may be large. */
+  #releaseInput(): void {
+    this.#reader.reset(EMPTY, 0, 0);
+    if (this.#frames.pending === 0) this.#frames.clear();
   }
 
   #nextFrame(): boolean {

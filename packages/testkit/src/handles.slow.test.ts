@@ -5,7 +5,10 @@ import { test } from "node:test";
 
 const entryPoint = new URL("./index.js", import.meta.url).href;
 
-/** Runs `body` repeatedly in a child process without a test runner, and returns the resources that remain. */
+/**
+ * Runs `body` repeatedly in a child process without a test runner, and returns the resources that remain. A server in
+ * `globalThis.server` is stopped afterwards.
+ */
 function measureLeaks(body: string): { resources: string[]; handles: number; growthBytes: number } {
   const script = `
     import { TestServer } from ${JSON.stringify(entryPoint)};
@@ -24,7 +27,8 @@ function measureLeaks(body: string): { resources: string[]; handles: number; gro
     const resources = process.getActiveResourcesInfo().filter((name) => !/^(PipeWrap|TTYWrap|Immediate)$/.test(name));
     const stdio = [process.stdin, process.stdout, process.stderr].map(({ fd }) => fd);
     const handles = process._getActiveHandles().filter(({ fd }) => !stdio.includes(fd)).length;
-    console.log(JSON.stringify({ resources, handles, growthBytes }));`;
+    console.log(JSON.stringify({ resources, handles, growthBytes }));
+    await globalThis.server?.stop();`;
   const args = ["--expose-gc", "--input-type=module", "--eval", script];
   const { stdout, stderr, status } = spawnSync(process.execPath, args, { encoding: "utf8", timeout: 120_000 });
   assert.equal(status, 0, stderr);
@@ -57,3 +61,14 @@ for (const [name, body] of scenarios) {
     assert.ok(growthBytes < GROWTH_LIMIT_BYTES, `${growthBytes} bytes more after 100 servers`);
   });
 }
+
+test("an idle client keeps neither its last request nor its last reply", () => {
+  const { growthBytes } = measureLeaks(`
+    globalThis.server ??= await TestServer.start({ settings: { maxClientCnxns: 0 } });
+    const client = await server.connect();
+    // Only the first write succeeds, so that the server's log does not grow.
+    await client.setData("/", Buffer.alloc(900_000), { version: 0 }).catch(() => {});
+    if ((await client.getData("/")).data.length !== 900_000) throw new Error("the node is not large");
+    (globalThis.clients ??= []).push(client);`);
+  assert.ok(growthBytes < 100 * 200_000, `100 clients hold ${growthBytes} bytes`);
+});

@@ -48,6 +48,22 @@ const CASES: [title: string, holders: Holder[], shed: number[]][] = [
     ],
     [1],
   ],
+  [
+    "an owner's small, new consumers before its progressing, established one, if they hold most of its total",
+    [
+      { bytes: 45, owner: "a", isProgressing: true, isEstablished: true },
+      ...Array.from({ length: 6 }, () => ({ bytes: 10, owner: "a", isProgressing: true })),
+    ],
+    [1],
+  ],
+  [
+    "an owner's progressing, established consumer that holds more than all its small, new ones",
+    [
+      { bytes: 55, owner: "a", isProgressing: true, isEstablished: true },
+      ...Array.from({ length: 5 }, () => ({ bytes: 10, owner: "a", isProgressing: true })),
+    ],
+    [0],
+  ],
   ["a small consumer before one whose output is in transit", [{ bytes: 90, inTransitBytes: 88 }, { bytes: 20 }], [1]],
   ["output in transit if little else is held", [{ bytes: 100, inTransitBytes: 100 }, { bytes: 2 }], [0]],
   ["an established consumer that is far larger", [{ bytes: 90, isEstablished: true }, { bytes: 20 }], [0]],

@@ -235,7 +235,10 @@ function chooseVictim(accounts: Iterable<BudgetAccount>): BudgetAccount | undefi
   const stalled = candidates.filter(({ consumer }) => consumer.isProgressing?.() !== true);
   // A few idle connections must not be closed in place of a busy one that holds nearly everything.
   const isStalledSignificant = 4 * sumOf(stalled) >= sumOf(candidates);
-  return largest(isStalledSignificant ? stalled : candidates, weightOf);
+  if (isStalledSignificant) return largest(stalled, weightOf);
+  // Many small, new connections must not get a long-lived client of the same address closed for one large reply.
+  const recent = candidates.filter(({ consumer }) => consumer.isEstablished?.() !== true);
+  return largest(2 * sumOf(recent) > sumOf(candidates) ? recent : candidates, weightOf);
 }
 
 function weightOf({ consumer, bytes }: BudgetAccount): number {

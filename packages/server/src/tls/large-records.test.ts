@@ -1,14 +1,14 @@
-/** Returns both ends of an established TLS connection. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Connection } from "@vivarium/core/runtime";
-import { clientSettings, SecurePort } from "./testing/secure-port.ts";
+import { clientSettings, SecurePort, type Settings } from "./testing/secure-port.ts";
 
-async function openConnection(t: TestContext) {
-  const port = await SecurePort.open(clientSettings);
+/** Returns both ends of an established TLS connection. */
+async function openConnection(t: TestContext, settings: Settings = {}) {
+  const port = await SecurePort.open({ ...clientSettings, ...settings });
   const client = port.connect("bob.pem");
   t.after(() => {
     client.destroy();
@@ -59,3 +59,20 @@ for (const pauseEvery of [1, 3, 50]) {
     assert.ok(sent.equals(Buffer.concat(received)));
   });
 }
+
+test("large output is encrypted only as fast as the client reads it", async (t) => {
+  const { client, connection } = await openConnection(t, { ioThreads: 0 });
+  const sent = randomBytes(16 << 20);
+  const received: Buffer[] = [];
+  let mostHeldBytes = 0;
+  client.on("data", (chunk: Buffer) => {
+    received.push(chunk);
+    mostHeldBytes = Math.max(mostHeldBytes, connection.heldBytes ?? Number.NaN);
+  });
+  assert.equal(connection.write(sent), false);
+  assert.notEqual(connection.bufferedBytes, 0, "the caller would reuse its buffer");
+  connection.end();
+  await once(client, "end");
+  assert.ok(sent.equals(Buffer.concat(received)));
+  assert.ok(mostHeldBytes < 128 << 10, `${mostHeldBytes} bytes of ciphertext were held`);
+});

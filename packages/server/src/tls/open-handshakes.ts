@@ -48,12 +48,13 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
     contexts.push(current);
     return current;
   };
-  const acceptorFor = (current: ReloadingContext, { clientAuth }: TlsSettings): TlsAcceptor => {
+  const acceptorFor = (current: ReloadingContext, { clientAuth }: TlsSettings, maxWriteBytes?: number): TlsAcceptor => {
     const requiredBy = clientAuth === "need" ? "clientAuth=need" : null;
     return new TlsAcceptor({
       context: () => current.tls,
       requestCert: clientAuth !== "none",
       requiredBy,
+      maxWriteBytes,
     });
   };
   const close = () => {
@@ -83,7 +84,8 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
         dialled: peerTls.hostnameVerification ? "dialledHost" : "none",
         accepted: verifiesCallers(peerTls) ? "claimedServer" : "none",
       } as const;
-      const acceptor = acceptorFor(current, peerTls);
+      // A leader must be able to send a follower all the proposals of a turn.
+      const acceptor = acceptorFor(current, peerTls, Number.POSITIVE_INFINITY);
       const common = {
         current,
         acceptor,

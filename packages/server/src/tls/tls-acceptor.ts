@@ -7,9 +7,9 @@ import { allowsRole } from "./certificate-checks.ts";
 import { isSameAuthority } from "./certificate-path.ts";
 import { clientCertificateProblem, isValidForClientAuth } from "./client-certificate.ts";
 import type { TlsContext } from "./tls-context.ts";
-import { type TlsQueues, TlsTransport } from "./tls-transport.ts";
+import { type TlsQueues, TlsTransport, type TlsTransportOptions } from "./tls-transport.ts";
 
-export interface TlsAcceptorOptions {
+export interface TlsAcceptorOptions extends Pick<TlsTransportOptions, "maxWriteBytes"> {
   /** Returns the current context, which changes when the TLS files are reloaded. */
   readonly context: () => TlsContext;
   readonly requestCert: boolean;
@@ -116,7 +116,8 @@ export class TlsAcceptor {
    */
   accept(socket: Socket, received: Uint8Array, callbacks: HandshakeCallbacks): void {
     const onStart = () => callbacks.confine(() => this.#start(socket, transport, callbacks));
-    const transport = new TlsTransport({ socket, queues: this.#queues, onStart });
+    const { maxWriteBytes } = this.#options;
+    const transport = new TlsTransport({ socket, queues: this.#queues, maxWriteBytes, onStart });
     transport.receive(received);
   }
 

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { clientKeyOf, freeMemory, type InputQueue, type InputReader, PacedInput } from "@vivarium/core/runtime";
+import { limitWrites } from "./limit-writes.ts";
 import { HANDSHAKE_RECORD, RecordScanner } from "./tls-records.ts";
 
 /**
@@ -16,6 +17,8 @@ const HANDSHAKE_PART_BYTES = 1 << 10;
 const MAX_HELLO_BYTES = 4 << 10;
 /** The most records in one step after the handshake. A record costs about as much with one byte as with a thousand. */
 const RECORDS_PER_STEP = 16;
+/** It is at least the high-water mark of a socket, so a write that is split always counts as buffered. */
+const MAX_WRITE_BYTES = 64 << 10;
 /** Smaller output is left to the garbage collector, which costs less than freeing it. */
 const FREED_OUTPUT_BYTES = 4 << 10;
 
@@ -38,6 +41,8 @@ export interface TlsTransportOptions {
   /** A TCP socket that allows half-open connections. The transport takes over its input. */
   readonly socket: Socket;
   readonly queues: TlsQueues;
+  /** The most output that is encrypted at once, and sent in one event-loop turn. Default 64 KiB. */
+  readonly maxWriteBytes?: number | undefined;
   /** Creates the TLS socket on this transport. Called when the handshake's turn has come. */
   onStart(): void;
 }
@@ -96,7 +101,7 @@ export class TlsTransport extends Duplex implements InputReader {
     this.#secured = secured;
     const wake = () => this.#input.wake();
     secured.on("resume", wake).on("finish", wake);
-    skipEmptyWrites(secured);
+    limitWrites(secured, this.#options.maxWriteBytes ?? MAX_WRITE_BYTES);
   }
 
   get queue(): InputQueue {
@@ -229,17 +234,4 @@ export class TlsTransport extends Duplex implements InputReader {
     this.#options.socket.destroy();
     callback(error);
   }
-}
-
-/**
- * Node.js passes an empty write on without noting that it is in flight, and fails an assertion if input makes OpenSSL
- * write an alert meanwhile. An HTTP response can end with such a write.
- */
-function skipEmptyWrites(secured: Socket): void {
-  const write = secured._write.bind(secured);
-  const writev = secured._writev?.bind(secured);
-  secured._write = (chunk, encoding, callback) => (chunk.length === 0 ? callback() : write(chunk, encoding, callback));
-  if (writev === undefined) return;
-  secured._writev = (chunks, callback) =>
-    chunks.every(({ chunk }) => chunk.length === 0) ? callback() : writev(chunks, callback);
 }

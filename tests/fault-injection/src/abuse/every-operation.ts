@@ -9,6 +9,9 @@ import type { Stored } from "./stored-data.ts";
 const OPS = { ...OpCode, ...ExtendedOp };
 type OpName = keyof typeof OPS;
 
+/** The name of the nodes that the operations create. Some of them outlive their session. */
+export const NEW_CHILD = "new";
+
 const REQUEST_BYTES = 1_000_000;
 /** How many copies of a request are sent without waiting for a reply. Large ones take long, so they get fewer. */
 const pipelinedCount = ({ record }: Request): number => (record.length < REQUEST_BYTES / 10 ? 8 : 2);
@@ -23,7 +26,7 @@ const pathOnly = of(protocol.PathRequest, (path) => ({ path }));
 const watched = of(protocol.WatchedPathRequest, (path) => ({ path, watch: true }));
 const versioned = of(protocol.DeleteRequest, (path) => ({ path, version: -1 }));
 const watcher = of(protocol.WatcherRequest, (path) => ({ path, type: 3 }));
-const child = (mode: number) => of(protocol.CreateRequest, (path) => createBody(`${path}/new`, { mode }));
+const child = (mode: number) => of(protocol.CreateRequest, (path) => createBody(`${path}/${NEW_CHILD}`, { mode }));
 const copiesOf = (path: string, bytes: number) => times(Math.floor(bytes / (4 + path.length)), () => path);
 const watchLists = (paths: string[]) => ({
   relativeZxid: 0,
@@ -96,12 +99,12 @@ const RECORDS: Readonly<Record<OpName, ((path: string) => Uint8Array) | null>> =
   create2: of(protocol.CreateRequest, (path) => {
     // The server replaces this entry with one for each identity of the session.
     const acl = [{ perms: Perms.ALL, id: { scheme: "auth", id: "" } }];
-    return createBody(`${path}/new`, { mode: protocol.CreateMode.EPHEMERAL_SEQUENTIAL, acl });
+    return createBody(`${path}/${NEW_CHILD}`, { mode: protocol.CreateMode.EPHEMERAL_SEQUENTIAL, acl });
   }),
   createIfNotExists: child(protocol.CreateMode.EPHEMERAL),
   createContainer: child(protocol.CreateMode.CONTAINER),
   createTTL: of(protocol.CreateTTLRequest, (path) => ({
-    ...createBody(`${path}/new`, { mode: protocol.CreateMode.PERSISTENT_WITH_TTL }),
+    ...createBody(`${path}/${NEW_CHILD}`, { mode: protocol.CreateMode.PERSISTENT_WITH_TTL }),
     ttl: 1n,
   })),
   setData: of(protocol.SetDataRequest, (path) => ({ path, data: new Uint8Array(0), version: -1 })),

@@ -17,7 +17,7 @@ import {
 import { CheckingClient, COMMAND } from "@vivarium/test-support/processes";
 import { InconclusiveRun } from "./attacked-ensemble.ts";
 import { type Attack, type Attacker, http, times, untilEvent } from "./attacker.ts";
-import { runOperations } from "./every-operation.ts";
+import { NEW_CHILD, runOperations } from "./every-operation.ts";
 import { runAdminCommands, runRoutes } from "./every-route.ts";
 import { ROOT, STORED_DATA, type Stored, type StoredNode } from "./stored-data.ts";
 import { expectOk } from "./well-behaved-clients.ts";
@@ -120,7 +120,7 @@ async function deleteAll(port: number, nodes: readonly StoredNode[]): Promise<vo
     await removeEach(nodes.filter(({ path }) => !path.startsWith(ROOT)));
     if (await removeRoot()) return;
     // The subtree is too large for one transaction.
-    await removeEach(nodes);
+    await removeEach(nodes.flatMap((node) => (node.isRead ? [node, { path: `${node.path}/${NEW_CHILD}` }] : [node])));
     if (!(await removeRoot())) throw new Error(`cannot delete ${ROOT}`);
   } finally {
     client.destroy();
