@@ -3,6 +3,7 @@ import type { Clock, Connection, Timer } from "@vivarium/core/runtime";
 import { runDetached } from "./caller-context.ts";
 import type { Host } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
+import { MIN_OUTPUT_BYTES } from "./exchange.ts";
 import type { Probe } from "./hang-detector.ts";
 import { isSameTarget, type Target } from "./host-list.ts";
 import { Login } from "./login.ts";
@@ -15,10 +16,9 @@ import type { SleepDetector } from "./sleep-detector.ts";
 import { type GuardedSession, guard, unguard } from "./stall-guard.ts";
 
 /**
- * A new output buffer is sized from the last write, within these bounds, and a larger one is released after its write. An idle
+ * A new output buffer is sized from the last write, up to this size, and a larger one is released after its write. An idle
  * client must hold little memory, because a gateway has one for each identity.
  */
-const MIN_OUTPUT_BYTES = 1024;
 const MAX_OUTPUT_BYTES = 64 * 1024;
 /** The size limit for the response to a probe. The response to `srvr` is about 300 bytes. */
 const MAX_PROBE_RESPONSE_BYTES = 4096;

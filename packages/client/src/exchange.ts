@@ -57,6 +57,8 @@ export interface Handshake {
 /** The limit for unflushed output. While it is reached, requests stay queued and are not encoded. */
 const OUTPUT_LIMIT_BYTES = 1024 * 1024;
 const EMPTY = new Uint8Array(0);
+/** The smallest size of a new output buffer. */
+export const MIN_OUTPUT_BYTES = 1024;
 const MAX_XID = 0x7fffffff;
 const HEADER_BYTES = 12;
 const LOGIN_XID = 0;
@@ -251,13 +253,13 @@ export class Exchange {
       if (record === undefined) request.operation.encode(writer, request);
       else writer.raw(record.subarray(recordAt, recordAt + request.requestBytes - (HEADER_BYTES - 4)));
     } catch (error) {
-      writer.truncate(start);
+      this.#discardOutput(start);
       request.fail(() => badArguments(request, errorMessage(error)));
       return;
     }
     const size = writer.length - offset - 4;
     if (size > this.#options.maxRequestBytes && !(request instanceof InternalRequest)) {
-      writer.truncate(start);
+      this.#discardOutput(start);
       request.fail(() => tooLarge(request, size, this.#options.maxRequestBytes));
       return;
     }
@@ -271,6 +273,12 @@ export class Exchange {
     if (request.operation.writes && this.resolver.hasStream)
       this.resolver.retain(request, writer, offset + HEADER_BYTES);
     this.queue.markSent(request);
+  }
+
+  /** Takes back a request that cannot be sent. It may have been large, and no flush follows that would free its memory. */
+  #discardOutput(start: number): void {
+    if (start > 0) this.output.truncate(start);
+    else this.output.moveTo(Buffer.allocUnsafeSlow(MIN_OUTPUT_BYTES));
   }
 
   /**

@@ -69,6 +69,8 @@ test("an idle client keeps neither its last request nor its last reply", () => {
     // Only the first write succeeds, so that the server's log does not grow.
     await client.setData("/", Buffer.alloc(900_000), { version: 0 }).catch(() => {});
     if ((await client.getData("/")).data.length !== 900_000) throw new Error("the node is not large");
+    // The client refuses this one itself.
+    if (i % 2 === 0) await client.setData("/", Buffer.alloc(2_000_000)).catch(() => {});
     (globalThis.clients ??= []).push(client);`);
   assert.ok(growthBytes < 100 * 200_000, `100 clients hold ${growthBytes} bytes`);
 });

@@ -64,6 +64,14 @@ const CASES: [title: string, holders: Holder[], shed: number[]][] = [
     ],
     [0],
   ],
+  [
+    "an owner's established consumer before dozens of its tiny, new ones",
+    [
+      { bytes: 40, owner: "a", isProgressing: true, isEstablished: true },
+      ...Array.from({ length: 31 }, () => ({ bytes: 2, owner: "a", isProgressing: true })),
+    ],
+    [0],
+  ],
   ["a small consumer before one whose output is in transit", [{ bytes: 90, inTransitBytes: 88 }, { bytes: 20 }], [1]],
   ["output in transit if little else is held", [{ bytes: 100, inTransitBytes: 100 }, { bytes: 2 }], [0]],
   ["an established consumer that is far larger", [{ bytes: 90, isEstablished: true }, { bytes: 20 }], [0]],

@@ -20,7 +20,7 @@ const MIN_SHEDDABLE_SHARE = 1 / 4;
 const ESTABLISHED_WEIGHT = 1 / 4;
 
 /**
- * The weight of output that is on its way to an I/O thread. Without I/O threads the kernel would already have taken it,
+ * The weight of output that waits for an I/O thread or for its encryption. Otherwise the kernel would already have taken it,
  * so it says little about the client. It is not 0, so that a flood of such output is still traced to its owner.
  */
 const IN_TRANSIT_WEIGHT = 1 / 32;
@@ -49,7 +49,7 @@ export interface MemoryConsumer {
    */
   isEstablished?(): boolean;
   /**
-   * The part of the consumer's bytes that waits for an I/O thread, and not for the remote party. It counts fully towards
+   * The part of the consumer's bytes that waits for the server, and not for the remote party. It counts fully towards
    * the limit, but hardly when choosing what to shed. Default 0.
    */
   inTransitBytes?(): number;
@@ -236,8 +236,10 @@ function chooseVictim(accounts: Iterable<BudgetAccount>): BudgetAccount | undefi
   // A few idle connections must not be closed in place of a busy one that holds nearly everything.
   const isStalledSignificant = 4 * sumOf(stalled) >= sumOf(candidates);
   if (isStalledSignificant) return largest(stalled, weightOf);
-  // Many small, new connections must not get a long-lived client of the same address closed for one large reply.
-  const recent = candidates.filter(({ consumer }) => consumer.isEstablished?.() !== true);
+  // New connections must not get a long-lived client of the same address closed for one large reply. Tiny ones do not
+  // count, because hundreds would have to be closed in its place.
+  const leastBytes = (largest(candidates, ({ bytes }) => bytes)?.bytes ?? 0) / 16;
+  const recent = candidates.filter(({ consumer, bytes }) => consumer.isEstablished?.() !== true && bytes >= leastBytes);
   return largest(2 * sumOf(recent) > sumOf(candidates) ? recent : candidates, weightOf);
 }
 

@@ -37,7 +37,11 @@ export interface StartTls {
 /** The TLS socket of an accepted connection, and the stream that carries its ciphertext. */
 export interface TlsLayer {
   readonly secured: Socket;
-  readonly transport: { readonly heldBytes: number };
+  readonly transport: {
+    readonly heldBytes: number;
+    /** A larger write is encrypted in parts, over several event-loop turns. */
+    readonly maxWriteBytes: number;
+  };
 }
 
 /**
@@ -61,7 +65,7 @@ export interface Connection {
    * I/O threads, hold any.
    */
   readonly heldBytes?: number;
-  /** Whether `bufferedBytes` wait for an I/O thread, and not for the peer to read. */
+  /** Whether `bufferedBytes` wait for an I/O thread or for their encryption, and not for the peer to read. */
   readonly isOutputInTransit?: boolean;
   /** The TLS version and peer certificate. Set by the connection's TLS handshake, if it had one. */
   security?: Security | undefined;

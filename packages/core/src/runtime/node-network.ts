@@ -387,6 +387,10 @@ class NodeConnection implements Connection {
     return this.#transport?.heldBytes ?? 0;
   }
 
+  get isOutputInTransit(): boolean {
+    return this.#transport !== null && this.#plain?.writableLength === 0 && this.bufferedBytes > 0;
+  }
+
   /** Handles a zero-copy read. Returns whether the socket may read more. */
   receive(chunk: Uint8Array): boolean {
     if (this.#plain !== null) return this.#plain.push(chunk);
@@ -447,22 +451,24 @@ class NodeConnection implements Connection {
 
   /**
    * The number of written bytes that are still buffered. A TLS socket lowers `writableLength` asynchronously, and emits
-   * "drain" only if `write` returned false. So for TLS this is 0 unless a "drain" event will follow.
+   * "drain" only if `write` returned false. So for TLS this is 0 unless a "drain" or a "close" event will follow.
    */
   get bufferedBytes(): number {
     const socket = this.#socket;
-    return socket === null || (this.#isSecure && !socket.writableNeedDrain) ? 0 : socket.writableLength;
+    if (socket === null) return 0;
+    return !this.#isSecure || socket.writableNeedDrain || socket.writableEnded ? socket.writableLength : 0;
   }
 
   /**
-   * Writes to the socket. A TLS socket encrypts the bytes immediately if its queue is empty. Otherwise it reads them
-   * later, when the caller may have reused the buffer, so they are copied first.
+   * Writes to the socket. A TLS socket encrypts the bytes immediately if its queue is empty and they are not too many.
+   * Otherwise it reads them later, when the caller may have reused the buffer, so they are copied first.
    */
   write(bytes: Uint8Array): boolean {
     const socket = this.#socket;
     if (socket === null) return this.#deferWrite(bytes);
     if (!socket.writable) return false;
-    const isReadLater = this.#isSecure && (socket.writableLength > 0 || socket.connecting);
+    const isSplit = this.#transport !== null && bytes.length > this.#transport.maxWriteBytes;
+    const isReadLater = this.#isSecure && (socket.writableLength > 0 || socket.connecting || isSplit);
     return socket.write(isReadLater ? Uint8Array.prototype.slice.call(bytes) : bytes);
   }
 

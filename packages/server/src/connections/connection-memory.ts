@@ -91,7 +91,7 @@ export class ConnectionMemory implements MemoryConsumer {
     const { receiveBuffer, socket } = this.#connection;
     const stalledIfBeforeMs = this.#host.clock.monotonicMs() - STALLED_MS;
     const isOld = (sinceMs: number) => sinceMs !== NOT_WAITING && sinceMs < stalledIfBeforeMs;
-    if (isOld(this.#outputSinceMs) && socket.bufferedBytes > 0) return false;
+    if (isOld(this.#outputSinceMs) && socket.bufferedBytes > 0 && socket.isOutputInTransit !== true) return false;
     // Input that the server has throttled is not the client's fault.
     return !isOld(this.#inputSinceMs) || receiveBuffer.isDeferred || receiveBuffer.readControl.isThrottled;
   }

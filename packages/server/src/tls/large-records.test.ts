@@ -69,9 +69,12 @@ test("large output is encrypted only as fast as the client reads it", async (t) 
     received.push(chunk);
     mostHeldBytes = Math.max(mostHeldBytes, connection.heldBytes ?? Number.NaN);
   });
-  assert.equal(connection.write(sent), false);
-  assert.notEqual(connection.bufferedBytes, 0, "the caller would reuse its buffer");
+  const reused = Buffer.from(sent);
+  assert.equal(connection.write(reused), false);
+  assert.equal(connection.isOutputInTransit, true, "the output waits for the server, and not for the client");
   connection.end();
+  assert.notEqual(connection.bufferedBytes, 0);
+  reused.fill(0);
   await once(client, "end");
   assert.ok(sent.equals(Buffer.concat(received)));
   assert.ok(mostHeldBytes < 128 << 10, `${mostHeldBytes} bytes of ciphertext were held`);

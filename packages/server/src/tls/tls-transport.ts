@@ -17,7 +17,7 @@ const HANDSHAKE_PART_BYTES = 1 << 10;
 const MAX_HELLO_BYTES = 4 << 10;
 /** The most records in one step after the handshake. A record costs about as much with one byte as with a thousand. */
 const RECORDS_PER_STEP = 16;
-/** It is at least the high-water mark of a socket, so a write that is split always counts as buffered. */
+/** With smaller parts, large replies take much more CPU time. */
 const MAX_WRITE_BYTES = 64 << 10;
 /** Smaller output is left to the garbage collector, which costs less than freeing it. */
 const FREED_OUTPUT_BYTES = 4 << 10;
@@ -87,6 +87,10 @@ export class TlsTransport extends Duplex implements InputReader {
     return this.#input.heldBytes + this.#options.socket.writableLength;
   }
 
+  get maxWriteBytes(): number {
+    return this.#options.maxWriteBytes ?? MAX_WRITE_BYTES;
+  }
+
   /** Accepts a borrowed chunk from the TCP socket, or null at its end. Returns whether the socket may read more. */
   receive(chunk: Uint8Array | null): boolean {
     if (chunk !== null) return this.#input.receive(chunk);
@@ -101,7 +105,7 @@ export class TlsTransport extends Duplex implements InputReader {
     this.#secured = secured;
     const wake = () => this.#input.wake();
     secured.on("resume", wake).on("finish", wake);
-    limitWrites(secured, this.#options.maxWriteBytes ?? MAX_WRITE_BYTES);
+    limitWrites(secured, this.maxWriteBytes);
   }
 
   get queue(): InputQueue {
