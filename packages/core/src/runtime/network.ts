@@ -39,6 +39,7 @@ export interface TlsLayer {
   readonly secured: Socket;
   readonly transport: {
     readonly heldBytes: number;
+    readonly isOutputInTransit: boolean;
     /** A larger write is encrypted in parts, over several event-loop turns. */
     readonly maxWriteBytes: number;
   };

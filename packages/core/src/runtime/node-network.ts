@@ -388,7 +388,7 @@ class NodeConnection implements Connection {
   }
 
   get isOutputInTransit(): boolean {
-    return this.#transport !== null && this.#plain?.writableLength === 0 && this.bufferedBytes > 0;
+    return this.#transport?.isOutputInTransit ?? false;
   }
 
   /** Handles a zero-copy read. Returns whether the socket may read more. */

@@ -65,17 +65,19 @@ test("large output is encrypted only as fast as the client reads it", async (t) 
   const sent = randomBytes(16 << 20);
   const received: Buffer[] = [];
   let mostHeldBytes = 0;
+  let wasInTransit = false;
   client.on("data", (chunk: Buffer) => {
+    wasInTransit ||= connection.isOutputInTransit === true;
     received.push(chunk);
     mostHeldBytes = Math.max(mostHeldBytes, connection.heldBytes ?? Number.NaN);
   });
   const reused = Buffer.from(sent);
   assert.equal(connection.write(reused), false);
-  assert.equal(connection.isOutputInTransit, true, "the output waits for the server, and not for the client");
   connection.end();
   assert.notEqual(connection.bufferedBytes, 0);
   reused.fill(0);
   await once(client, "end");
   assert.ok(sent.equals(Buffer.concat(received)));
+  assert.ok(wasInTransit, "the output waits for the server, and not for the client");
   assert.ok(mostHeldBytes < 128 << 10, `${mostHeldBytes} bytes of ciphertext were held`);
 });

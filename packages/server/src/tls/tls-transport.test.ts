@@ -106,6 +106,22 @@ for (const count of [1, 2]) {
   });
 }
 
+test("large output is in transit only while TLS keeps passing it on", async () => {
+  const { socket, transport } = openTransport();
+  socket.write = (_chunk, callback) => {
+    process.nextTick(callback as unknown as () => void);
+    return true;
+  };
+  // It stops after the first part, as OpenSSL does while it waits for the rest of a KeyUpdate message.
+  const secured = new Duplex({ write: (chunk) => transport.write(Buffer.from(chunk)) });
+  transport.onSecure(secured as Socket);
+  secured.write(Buffer.alloc(1 << 20));
+  assert.equal(transport.isOutputInTransit, true);
+  await nextTurn();
+  await nextTurn();
+  assert.deepEqual([transport.isOutputInTransit, secured.writableLength], [false, 1 << 20]);
+});
+
 test("the copy of large output is freed only after it has been sent", () => {
   const { socket, transport } = openTransport();
   let onSent = noop;

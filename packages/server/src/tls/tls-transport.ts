@@ -1,6 +1,13 @@
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
-import { clientKeyOf, freeMemory, type InputQueue, type InputReader, PacedInput } from "@vivarium/core/runtime";
+import {
+  clientKeyOf,
+  freeMemory,
+  type InputQueue,
+  type InputReader,
+  PacedInput,
+  yieldToEventLoop,
+} from "@vivarium/core/runtime";
 import { limitWrites } from "./limit-writes.ts";
 import { HANDSHAKE_RECORD, RecordScanner } from "./tls-records.ts";
 
@@ -68,6 +75,8 @@ export class TlsTransport extends Duplex implements InputReader {
   #secured: Socket | null = null;
   /** Whether the TLS socket has stopped reading. */
   #isStopped = false;
+  /** The writes of split output after which the TLS socket has not yet had its turn to encrypt the next part. */
+  #unfinishedWrites = 0;
 
   constructor(options: TlsTransportOptions) {
     // The TLS socket closes with this stream, so this must not close by itself while the TLS socket has unread input.
@@ -85,6 +94,14 @@ export class TlsTransport extends Duplex implements InputReader {
   /** The memory held by input that waits, and by the copy of the output that the TCP socket has not sent yet. */
   get heldBytes(): number {
     return this.#input.heldBytes + this.#options.socket.writableLength;
+  }
+
+  /**
+   * Whether split output is leaving as fast as it is encrypted. An empty TCP queue alone does not show that, because a peer
+   * can stop the encryption with an incomplete handshake message.
+   */
+  get isOutputInTransit(): boolean {
+    return this.#unfinishedWrites > 0 && this.#options.socket.writableLength === 0;
   }
 
   get maxWriteBytes(): number {
@@ -213,11 +230,15 @@ export class TlsTransport extends Duplex implements InputReader {
     this.#hasAnswered = true;
     const { socket } = this.#options;
     const onSent = typeof encoding === "function" ? encoding : callback;
-    if (chunk.length < FREED_OUTPUT_BYTES) return socket.write(chunk, onSent);
-    // Node.js makes a copy for each write. Once it is freed, the next copy reuses memory that is still in the CPU's cache.
+    const isSplit = this.#secured !== null && this.#secured.writableLength > this.maxWriteBytes;
+    if (chunk.length < FREED_OUTPUT_BYTES && !isSplit) return socket.write(chunk, onSent);
+    if (isSplit) this.#unfinishedWrites++;
     return socket.write(chunk, (error) => {
+      // Node.js makes a copy for each write. Once it is freed, the next copy reuses memory that is still in the CPU's cache.
       if (!error) freeMemory(chunk);
       onSent?.(error);
+      // Node.js continues in an immediate, which runs first.
+      if (isSplit) void yieldToEventLoop().then(() => this.#unfinishedWrites--);
     });
   }
 
