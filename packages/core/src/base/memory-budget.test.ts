@@ -49,18 +49,18 @@ const CASES: [title: string, holders: Holder[], shed: number[]][] = [
     [1],
   ],
   [
-    "an owner's small, new consumers before its progressing, established one, if they hold most of its total",
+    "an owner's small, new consumers before its progressing, established one, if they outweigh it together",
     [
-      { bytes: 45, owner: "a", isProgressing: true, isEstablished: true },
-      ...Array.from({ length: 6 }, () => ({ bytes: 10, owner: "a", isProgressing: true })),
+      { bytes: 72, owner: "a", isProgressing: true, isEstablished: true },
+      ...Array.from({ length: 3 }, () => ({ bytes: 10, owner: "a", isProgressing: true })),
     ],
     [1],
   ],
   [
-    "an owner's progressing, established consumer that holds more than all its small, new ones",
+    "an owner's progressing, established consumer that outweighs all its new ones",
     [
-      { bytes: 55, owner: "a", isProgressing: true, isEstablished: true },
-      ...Array.from({ length: 5 }, () => ({ bytes: 10, owner: "a", isProgressing: true })),
+      { bytes: 85, owner: "a", isProgressing: true, isEstablished: true },
+      ...Array.from({ length: 2 }, () => ({ bytes: 10, owner: "a", isProgressing: true })),
     ],
     [0],
   ],

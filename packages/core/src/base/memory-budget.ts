@@ -240,13 +240,17 @@ function chooseVictim(accounts: Iterable<BudgetAccount>): BudgetAccount | undefi
   // count, because hundreds would have to be closed in its place.
   const leastBytes = (largest(candidates, ({ bytes }) => bytes)?.bytes ?? 0) / 16;
   const recent = candidates.filter(({ consumer, bytes }) => consumer.isEstablished?.() !== true && bytes >= leastBytes);
-  return largest(2 * sumOf(recent) > sumOf(candidates) ? recent : candidates, weightOf);
+  return largest(2 * totalWeightOf(recent) > totalWeightOf(candidates) ? recent : candidates, weightOf);
 }
 
 function weightOf({ consumer, bytes }: BudgetAccount): number {
   const inTransitBytes = Math.min(bytes, consumer.inTransitBytes?.() ?? 0);
   const weight = bytes - inTransitBytes + IN_TRANSIT_WEIGHT * inTransitBytes;
   return consumer.isEstablished?.() === true ? ESTABLISHED_WEIGHT * weight : weight;
+}
+
+function totalWeightOf(accounts: readonly BudgetAccount[]): number {
+  return accounts.reduce((sum, account) => sum + weightOf(account), 0);
 }
 
 function accountsOfLargestOwner(accounts: readonly BudgetAccount[]): BudgetAccount[] {
@@ -257,10 +261,7 @@ function accountsOfLargestOwner(accounts: readonly BudgetAccount[]): BudgetAccou
     if (ownerAccounts === undefined) byOwner.set(owner, [account]);
     else ownerAccounts.push(account);
   }
-  return (
-    largest(byOwner.values(), (ownerAccounts) => ownerAccounts.reduce((sum, account) => sum + weightOf(account), 0)) ??
-    []
-  );
+  return largest(byOwner.values(), totalWeightOf) ?? [];
 }
 
 function sumOf(accounts: readonly BudgetAccount[]): number {

@@ -113,6 +113,29 @@ test("a client that is still sending the largest request is kept, and smaller st
   await bed.stop();
 });
 
+for (const [unreadMs, isShed] of [
+  [3000, false],
+  [11_000, true],
+] as const) {
+  test(`an established client whose reply has waited for ${unreadMs} ms is ${isShed ? "shed" : "not shed"} before new ones`, async () => {
+    const bed = await TestBed.start({ bufferMemoryLimit: 6 << 20, maxClientCnxns: 0, maxSessionTimeout: 60_000 });
+    const established = await bed.client({ timeOut: 60_000 });
+    await established.call(create("/big", { data: new Uint8Array(1_000_000) }));
+    await bed.clock.run(10_000);
+    established.connection.pause();
+    established.send(getData("/big"));
+    await bed.clock.run(unreadMs);
+    for (let i = 0; i < 20; i++) {
+      (await bed.client({ address: "10.0.1.1" })).sendBytes(partialFrame().subarray(0, 400_000));
+    }
+    await bed.settle();
+    established.connection.resume();
+    await bed.settle();
+    assert.deepEqual([established.isClosed, bed.running.status().budget.shedCountOf("clients") > 0], [isShed, true]);
+    await bed.stop();
+  });
+}
+
 for (const [ageMs, isShed] of [
   [0, true],
   [10_000, false],

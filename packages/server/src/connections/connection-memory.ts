@@ -17,6 +17,11 @@ const IDENTITY_BYTES = 128;
  * the server's event loop.
  */
 const STALLED_MS = 1000;
+/**
+ * The same for an established connection. Under attack, a large reply can take several slow turns to leave, and a single
+ * stalled reply can be most of the unprotected memory, so that its client would be shed at once.
+ */
+const ESTABLISHED_STALLED_MS = 10_000;
 /** The memory needed for one request of the default maximum size, its reply, and output up to the high-water mark. */
 const WORKING_BYTES = 4 << 20;
 /** A connection counts as established once it has been open for this long. */
@@ -89,7 +94,8 @@ export class ConnectionMemory implements MemoryConsumer {
 
   isProgressing(): boolean {
     const { receiveBuffer, socket } = this.#connection;
-    const stalledIfBeforeMs = this.#host.clock.monotonicMs() - STALLED_MS;
+    const stalledIfBeforeMs =
+      this.#host.clock.monotonicMs() - (this.isEstablished() ? ESTABLISHED_STALLED_MS : STALLED_MS);
     const isOld = (sinceMs: number) => sinceMs !== NOT_WAITING && sinceMs < stalledIfBeforeMs;
     if (isOld(this.#outputSinceMs) && socket.bufferedBytes > 0 && socket.isOutputInTransit !== true) return false;
     // Input that the server has throttled is not the client's fault.
