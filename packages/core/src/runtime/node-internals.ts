@@ -1,10 +1,18 @@
 /**
- * The only module that uses undocumented Node.js APIs: `socket._handle`, the `handle` option of `net.Socket`, and
+ * The undocumented Node.js APIs that can be turned off: `socket._handle`, the `handle` option of `net.Socket`, and
  * `httpAllowHalfOpen` of `http.Server`.
  *
  * Each function does nothing if the internals are disabled or this version of Node.js does not have them. Callers
  * then fall back to documented APIs, where there are any. The server setting `useNodeInternals=false` disables them.
  * They are never used on Bun and Deno, which have properties of the same names that behave differently.
+ *
+ * TLS and HTTP connections rely on other undocumented behaviour, which has no fallback:
+ *
+ * - `unread-input.ts` and the server's `tls-transport.ts` replace `push` and `_read` of Node.js's own streams. The server's
+ *   `limit-writes.ts` and `split-last-record.ts` replace `_write` and `_writev`.
+ * - `tls-transport.ts` depends on how and when a TLS socket reads and writes the stream below it.
+ * - `tls-acceptor.ts` runs each handshake on an object that inherits from a `tls.Server`.
+ * - `http-input.ts` adds a "data" listener, so that the HTTP parser reads through the stream.
  */
 import type { Server as HttpServer } from "node:http";
 import net from "node:net";

@@ -55,7 +55,7 @@ export const listenerSettings = {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "Uses undocumented Node.js APIs for zero-copy reads, to count file descriptors, to answer HTTP clients that half-close, and to avoid a memory leak and OCSP failures with mutual TLS on Node.js 24.21. If false, the whole process uses only documented APIs, which are slower, and `busyPollMicros` has no effect.",
+    doc: "Uses undocumented Node.js APIs for zero-copy reads, to count file descriptors, to answer HTTP clients that half-close, and to avoid a memory leak and OCSP failures with mutual TLS on Node.js 24.21. If false, the whole process does without these, reads are slower, and `busyPollMicros` has no effect. The memory and time limits of TLS and HTTP connections rely on undocumented behaviour of Node.js streams and servers in either case.",
     whenToChange: "Set it to false if a new version of Node.js breaks those APIs.",
     isExperimental: true,
   }),
