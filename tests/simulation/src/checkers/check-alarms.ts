@@ -1,10 +1,11 @@
-import { basename } from "node:path";
+import { basename, dirname } from "node:path";
 import type { ServerStatus } from "@vivarium/server/internal/service";
 import type { QuorumPeer } from "@vivarium/server/internal/startup";
 import { DamagedDataError } from "@vivarium/server/internal/storage";
 import { type AlarmCause, RESTRICTION_PATH, type ServerNode } from "../ensemble/server-node.ts";
+import type { Files } from "../environment/offline-disk.ts";
 import type { Simulation } from "../environment/simulation.ts";
-import { DATA_FILE, LOG, logsOf, SNAPSHOT } from "../faults/damage.ts";
+import { DATA_FILE, LOG, logsOf, SNAPSHOT, snapshotsOf, zxidInName } from "../faults/damage.ts";
 import { describeDamage } from "./server-errors.ts";
 import { type Report, violation } from "./violation.ts";
 
@@ -65,12 +66,24 @@ export function checkAlarms(sim: Simulation, servers: readonly ServerNode[], rep
       const hasHadLeader = servers.some(({ ledUntilMs }) => ledUntilMs >= server.startedMs);
       if (basename(path) === `${REPAIR_STATE_FILE}.tmp`) isRepairing ||= hasHadLeader;
       if (!DATA_FILE.test(path) || !(LOG.test(path) || SNAPSHOT.test(path))) return;
-      // The operator's `repair --accept-data` sets aside the snapshots of a stopped server that are ahead of its log.
-      if (server.isDown && server.isDamaged && SNAPSHOT.test(path)) return;
+      if (server.isAcceptingData && isSetAside(path, machine.disk.contents())) return;
       if (!server.isDamaged) fail("no false alarms", `moves ${path} away`);
       else if (!isRepairing) fail("no file moves without a leader", `moves ${path} away`);
     };
   }
+}
+
+/**
+ * Whether a file that was just renamed is a snapshot that `repair --accept-data` may set aside: it stays in its folder under
+ * the documented name, and an older snapshot and a log take its place.
+ */
+function isSetAside(path: string, files: Files): boolean {
+  return (
+    SNAPSHOT.test(path) &&
+    files.has(`${dirname(path)}/set-aside.${basename(path)}`) &&
+    snapshotsOf(files).some((other) => zxidInName(other) < zxidInName(path)) &&
+    logsOf(files).length > 0
+  );
 }
 
 function mayHaveLostWrites({ isDamaged, alarmCauses, machine }: ServerNode): boolean {

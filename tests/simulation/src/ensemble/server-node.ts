@@ -104,6 +104,8 @@ export class ServerNode {
   startedMs = 0;
   /** What the simulator has done to this server or its files, and what may therefore raise an alarm. */
   readonly alarmCauses = new Set<AlarmCause>();
+  /** True while the operator runs `vivarium repair --accept-data --yes` on this server's files. */
+  isAcceptingData = false;
   /** The paths of the logs whose last record a fault has corrupted. */
   readonly corruptedLogs = new Set<string>();
   /** Called when the server has logged a warning or an error, or has failed to start with `error`. */

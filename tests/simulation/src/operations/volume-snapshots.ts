@@ -123,7 +123,9 @@ async function acceptAll({ sim, time, servers, committedHistory }: PhaseOptions)
       sim.trace.add(name, "fault", "it has no log that completes its newest snapshot, so the operator moves that away");
       disk.setContent(snapshotsOf(disk.contents())[0] as string, null);
     }
+    server.isAcceptingData = true;
     const result = await run(true);
+    server.isAcceptingData = false;
     const zxid = result.outcome === "not needed" ? "" : ` up to 0x${zxidHex(result.lastZxid)}`;
     sim.trace.add(name, "fault", `repair --accept-data: ${result.outcome}${zxid}`);
     if (result.outcome === "refused") {
