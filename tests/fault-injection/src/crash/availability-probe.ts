@@ -9,6 +9,7 @@ import {
 } from "@vivarium/core/protocol";
 import { CheckingClient, ConnectionLost, type Session } from "@vivarium/test-support/processes";
 import { InvariantViolation, LostWrite } from "../crash/reconcile.ts";
+import { OutageMeter } from "./outage-meter.ts";
 
 const PATH = "/pulse";
 const SESSION_TIMEOUT_MS = 40_000;
@@ -21,13 +22,13 @@ const delay = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
  * between two replies is the length of an outage. It also checks that no acknowledged write is rolled back.
  */
 export class AvailabilityProbe {
+  readonly outages = new OutageMeter();
   readonly #ports: () => readonly number[];
   #session: Session | null = null;
   #stopped = false;
   #version = 0;
   #attempt = 0;
-  #ackWaiters: ((atMs: number) => void)[] = [];
-  lastAckMs = 0;
+  readonly #ackWaiters: (() => void)[] = [];
 
   /** @param ports Returns the client ports of the running servers. It is called before each connection attempt. */
   constructor(ports: () => readonly number[]) {
@@ -54,8 +55,8 @@ export class AvailabilityProbe {
     this.#stopped = true;
   }
 
-  /** Resolves with the time of the next acknowledged write. */
-  waitForNextAck(): Promise<number> {
+  /** Resolves when a write that is sent after this call has been acknowledged. */
+  waitForNextAck(): Promise<void> {
     return new Promise((resolve) => this.#ackWaiters.push(resolve));
   }
 
@@ -85,12 +86,13 @@ export class AvailabilityProbe {
 
   async #write(client: CheckingClient): Promise<void> {
     const body = { path: PATH, data: new Uint8Array(8), version: -1 };
+    const waiterCount = this.#ackWaiters.length;
     const reply = await client.request(OpCode.setData, SetDataRequest, body);
     if (reply.err !== ErrorCode.OK) throw new InvariantViolation(`setting ${PATH}: error ${reply.err}`);
     const { version } = decode(StatResponse, reply.body).stat;
     if (version <= this.#version) throw new LostWrite(`${PATH} has version ${version} after ${this.#version}`);
     this.#version = version;
-    this.lastAckMs = performance.now();
-    for (const resolve of this.#ackWaiters.splice(0)) resolve(this.lastAckMs);
+    this.outages.onAck(performance.now());
+    for (const resolve of this.#ackWaiters.splice(0, waiterCount)) resolve();
   }
 }

@@ -9,10 +9,7 @@ import { EnsembleLoad } from "./ensemble-load.ts";
 export interface EnsembleCrashReport extends BaseReport {
   /** Number of znodes in the final tree, which is identical on all members. */
   znodes: number;
-  /**
-   * The write outage after each kill, in milliseconds: from the last write acknowledged before it to the first one
-   * after it.
-   */
+  /** For each kill, the longest gap between two acknowledged writes, in milliseconds. */
   readonly gapsMs: Record<Role, number[]>;
   /** For each restart of a killed member, the time until its first session, in milliseconds. */
   readonly rejoinMs: number[];
@@ -91,9 +88,8 @@ class EnsembleCrashTest implements CrashTest<EnsembleCrashReport> {
     const others = this.#ensemble.running.filter((member) => member !== leader);
     const role: Role = this.#random.int(2) === 0 ? "leader" : "follower";
     const victim = role === "leader" ? leader : (others[this.#random.int(others.length)] as EnsembleMember);
-    await this.#ensemble.kill(victim.id);
-    const beforeMs = this.#load.lastAckMs;
-    this.report.gapsMs[role].push((await this.#load.waitForNextAck(`the ${role} was killed`)) - beforeMs);
+    const gapMs = await this.#load.measureOutage(`the ${role} was killed`, () => this.#ensemble.kill(victim.id));
+    this.report.gapsMs[role].push(gapMs);
     await delay(this.#random.int(200));
     this.#ensemble.start(victim.id, { settings: this.#settings() });
     this.report.rejoinMs.push((await victim.process?.waitUntilServing()) ?? 0);

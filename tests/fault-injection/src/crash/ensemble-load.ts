@@ -79,17 +79,26 @@ export class EnsembleLoad {
     }
   }
 
-  /** When the last write was acknowledged. */
-  get lastAckMs(): number {
-    return this.#probe.lastAckMs;
-  }
-
   /**
-   * Resolves with the time of the next acknowledged write.
+   * Injects a fault, waits until writes succeed again, and returns the longest gap between two of them in milliseconds.
    *
    * @throws InvariantViolation if no write succeeds within the deadline.
    */
-  async waitForNextAck(after: string): Promise<number> {
+  async measureOutage(description: string, injectFault: () => Promise<void>): Promise<number> {
+    const { outages } = this.#probe;
+    if (!outages.hasStarted) await this.waitForNextAck("the start");
+    outages.reset();
+    await injectFault();
+    await this.waitForNextAck(description);
+    return outages.longestGapMs;
+  }
+
+  /**
+   * Resolves when a write that is sent after this call has been acknowledged.
+   *
+   * @throws InvariantViolation if no write succeeds within the deadline.
+   */
+  async waitForNextAck(after: string): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     const timeout = new Promise<never>((_, reject) => {
       const violation = new InvariantViolation(`no write for ${GAP_DEADLINE_MS} ms after ${after}`);

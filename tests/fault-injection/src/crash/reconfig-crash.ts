@@ -37,10 +37,7 @@ export interface ReconfigCrashReport extends BaseReport {
   readonly outcomes: Record<Outcome, number>;
   /** How often one server was killed, and how often all were. */
   readonly kills: { one: number; all: number };
-  /**
-   * The write outage after each kill, in milliseconds: from the last write acknowledged before it to the first one
-   * after it.
-   */
+  /** For each kill, the longest gap between two acknowledged writes, in milliseconds. */
   readonly gapsMs: number[];
 }
 
@@ -150,15 +147,14 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
     // Prevent an unhandled rejection. The promise is awaited at the end of the round.
     acknowledgedVersion.catch(() => {});
     await delay(delayMs);
-    const beforeMs = this.#load.lastAckMs;
-    this.#checkOutput();
-    await Promise.all(victims.map((victim) => this.ensemble.kill(victim.id)));
-    await flood.end();
-    const nextAck = this.#load.waitForNextAck(this.description);
-    nextAck.catch(() => {});
-    await delay(random.int(300));
-    for (const victim of victims) this.#start(victim);
-    this.report.gapsMs.push((await nextAck) - beforeMs);
+    const gapMs = await this.#load.measureOutage(this.description, async () => {
+      this.#checkOutput();
+      await Promise.all(victims.map((victim) => this.ensemble.kill(victim.id)));
+      await flood.end();
+      await delay(random.int(300));
+      for (const victim of victims) this.#start(victim);
+    });
+    this.report.gapsMs.push(gapMs);
     this.report.kills[isAll ? "all" : "one"]++;
     this.report.changes[change.kind] = (this.report.changes[change.kind] ?? 0) + 1;
     await this.#waitForAgreement(state.membership, await acknowledgedVersion);
