@@ -92,10 +92,7 @@ async function cutAndHeal(scenario, net, { loses, cut, heal }) {
  */
 async function slowLink(scenario, net) {
   const follower = await scenario.follower("vivarium");
-  const slowdown = await net.slowDown(follower.sid).catch((error) => {
-    console.log(`skipped the slow link, which this kernel does not support: ${error.message}`);
-  });
-  if (slowdown === undefined) return;
+  const slowdown = await net.slowDown(follower.sid);
   await scenario.step(
     `led by ${(await scenario.ensemble.leader()).kind}: a follower has a slow link (${slowdown})`,
     async () => {

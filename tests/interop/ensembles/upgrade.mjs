@@ -10,7 +10,8 @@ import { EnsembleScenario } from "./scenario.mjs";
 
 /**
  * Builds a commit with its own dependencies.
- * @returns its directory, or undefined if this clone does not have the commit
+ * @returns its directory
+ * @throws Error if this clone does not have the commit
  */
 export function previousCheckout(commit) {
   const checkout = cached(`vivarium-${commit}`);
@@ -18,9 +19,10 @@ export function previousCheckout(commit) {
   if (existsSync(built)) return checkout;
   const archive = join(checkout, "sources.tar");
   try {
-    execFileSync("git", ["archive", "--output", archive, commit], { cwd: repoDir, stdio: "ignore" });
-  } catch {
-    return undefined;
+    execFileSync("git", ["archive", "--output", archive, commit], { cwd: repoDir, stdio: "pipe" });
+  } catch (cause) {
+    const advice = "The test needs a Git clone with its history. In a shallow clone, run: git fetch --unshallow";
+    throw new Error(`cannot read commit ${commit}. ${advice}`, { cause });
   }
   execFileSync("tar", ["-xf", archive], { cwd: checkout });
   const installFlags = ["--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
@@ -58,16 +60,18 @@ async function rollingRestart(scenario, { to, kind, leaderFirst = false, prepare
   }
 }
 
-/** The oldest build that can share an ensemble with this one. */
-const OLDEST_COMMIT = "fde42055";
+const BASELINES = [
+  // The previous release, 1.0.0-rc.2.
+  { commit: "3c65c9d5", isLong: false },
+  // The oldest build that can share an ensemble with this one.
+  { commit: "fde42055", isLong: true },
+];
 
-export const rollingUpgrade = {
-  title: `rolling upgrade from commit ${OLDEST_COMMIT}, and back`,
+export const rollingUpgrades = BASELINES.map(({ commit, isLong }) => ({
+  title: `rolling upgrade from commit ${commit}, and back`,
+  isLong,
   async run(options) {
-    const checkout = previousCheckout(OLDEST_COMMIT);
-    if (checkout === undefined) {
-      return options.t.skip(`commit ${OLDEST_COMMIT} is not in this clone`);
-    }
+    const checkout = previousCheckout(commit);
     const oldVersionIds = new Set([1, 2, 3]);
     const vivarium = (sid) => (oldVersionIds.has(sid) ? { checkout } : {});
     const scenario = new EnsembleScenario({ kinds: ["vivarium", "vivarium", "vivarium"], vivarium, ...options });
@@ -89,7 +93,7 @@ export const rollingUpgrade = {
       await scenario.step("the ensemble has one ID again", () => confirmedId(scenario));
     });
   },
-};
+}));
 
 export const roundTrip = {
   title: "cluster ID: Vivarium, Apache, and Vivarium again",

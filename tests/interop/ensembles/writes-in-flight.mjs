@@ -286,9 +286,7 @@ async function startServers(t, vivarium) {
 
 /** Returns the directory of a built source tree, given that directory or a commit. */
 function checkoutOf(build) {
-  const checkout = existsSync(build) ? resolve(build) : previousCheckout(build);
-  if (checkout === undefined) throw new Error(`EARLIER_BUILD=${build}: expected a directory or a commit of this clone`);
-  return checkout;
+  return existsSync(build) ? resolve(build) : previousCheckout(build);
 }
 
 /**
