@@ -52,13 +52,23 @@ if (realpathSync(node) !== realpathSync(process.execPath)) {
   process.exit(spawnSync(node, process.argv.slice(1), { stdio: "inherit" }).status ?? 1);
 }
 const tests = await import("../tests/fault-injection/dist/index.js");
-const attacks = () => tests.selectAttacks(new RegExp(values.attack ?? ""));
+const { selectionProblem } = await import("./test-selection.mjs");
+const attacks = tests.selectAttacks(new RegExp(values.attack ?? ""));
+const problem = selectionProblem(
+  "--attack",
+  values.attack ?? "",
+  attacks.map(({ name }) => name),
+);
+if (problem !== undefined) {
+  console.error(`abuse: ${problem} --list prints the names.`);
+  process.exit(2);
+}
 if (values.list) {
-  for (const { name } of attacks()) console.log(name);
+  for (const { name } of attacks) console.log(name);
   process.exit(0);
 }
 const runners = {
-  single: (options) => tests.runSingleAttacks(attacks(), runsEachOnce ? options : { ...options, seed }),
+  single: (options) => tests.runSingleAttacks(attacks, runsEachOnce ? options : { ...options, seed }),
   memory: tests.runMemoryAttacks,
   http: (options) =>
     tests.runHttpAttacks({ ...options, seed, restrictions: tests.parseRestrictions(values.shape ?? "{}") }),

@@ -25,6 +25,10 @@ setup();
 const { runFuzzTest, SUBJECTS } = await import("../tests/fault-injection/dist/index.js");
 
 const frames = Number(values.frames);
+if (!Number.isInteger(frames) || frames <= 0) {
+  console.error(`fuzz: --frames must be a positive integer, got "${values.frames}"`);
+  process.exit(1);
+}
 const subjects = /** @type {(typeof SUBJECTS)[number][] | undefined} */ (values.only?.split(","));
 const unknown = subjects?.find((subject) => !SUBJECTS.includes(subject));
 if (unknown !== undefined) {

@@ -80,7 +80,8 @@ if (
   !MEMBERS.includes(members) ||
   !DETECTORS.includes(detectors) ||
   (network !== undefined && (!NETWORKS.includes(network) || workload === "reconnects")) ||
-  ![seed, count, ...servers].every((number) => Number.isSafeInteger(number))
+  ![seed, count, ...servers].every((number) => Number.isSafeInteger(number)) ||
+  ![count, values.seconds ?? 1, values.workers ?? 1].every((value) => Number(value) > 0)
 ) {
   console.error(usage);
   process.exit(2);

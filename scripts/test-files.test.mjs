@@ -7,7 +7,7 @@ import process from "node:process";
 import { test } from "node:test";
 import { root } from "./setup.mjs";
 import { findTestFiles, isSlow, matchingTestFiles, projectsOf } from "./test-files.mjs";
-import { writeGroups } from "./test-groups.mjs";
+import { groupsOf, writeGroups } from "./test-groups.mjs";
 
 const found = findTestFiles();
 
@@ -54,6 +54,15 @@ for (const [files, projects] of [
     assert.deepEqual(projectsOf(files), projects));
 }
 
+test("each unit test file is in one group, and the ensemble's are divided among several", () => {
+  const files = found.filter((path) => !isSlow(path));
+  const groups = groupsOf(files);
+  assert.deepEqual(groups.flatMap(({ members }) => members).sort(), files.toSorted());
+  const names = groups.map(({ name }) => name);
+  assert.equal(new Set(names).size, names.length);
+  assert.ok(names.includes("server-ensemble-2"), `${names}`);
+});
+
 const LAST_FILE = `test("the last file", () => assert.equal(process.env.CHANGED, undefined));`;
 
 /** @type {[title: string, source: string, summary: string, output: RegExp][]} */
@@ -68,7 +77,7 @@ const firstFiles = [
     "prints, and skips a test",
     `test("a", (t) => { console.log("noise"); t.skip(); });`,
     "1 passed, 0 failed, 1 skipped",
-    /^(?!.*noise)/s,
+    /^(?!.*noise).*Skipped tests:\n +a\n/s,
   ],
   [
     "has a failing test",

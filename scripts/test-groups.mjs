@@ -4,18 +4,37 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 
+/** Modules whose tests take more than about a minute, and the number of processes among which their files are dealt. */
+const PROCESS_COUNTS = new Map([["packages/server/dist/ensemble", 5]]);
+
 /** Returns the first folder below a package's `dist`, or else the file's own folder. */
-const groupOf = (path) => /^(packages\/[^/]+\/dist\/[^/]+|.*)\//.exec(path)[1];
+const moduleOf = (path) => /^(packages\/[^/]+\/dist\/[^/]+|.*)\//.exec(path)[1];
+
+/**
+ * Divides test files into the groups that share a process. The reporter shows their names.
+ *
+ * @param {string[]} files
+ */
+export function groupsOf(files) {
+  return [...new Set(files.map(moduleOf))].flatMap((module) => {
+    const name = module.replace(/^packages\/|\/dist\b/g, "").replaceAll("/", "-");
+    const members = files.filter((path) => moduleOf(path) === module);
+    const count = Math.min(PROCESS_COUNTS.get(module) ?? 1, members.length);
+    return Array.from({ length: count }, (_, part) => ({
+      name: count === 1 ? name : `${name}-${part + 1}`,
+      // The slow files are mostly in one folder, so consecutive files go to different processes.
+      members: members.filter((_, index) => index % count === part),
+    }));
+  });
+}
 
 /** Writes a script for each group of test files, and returns the paths. They are deleted when this process exits. */
 export function writeGroups(files) {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-tests-"));
   process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
   const runner = new URL("./run-test-files.mjs", import.meta.url);
-  return [...new Set(files.map(groupOf))].map((group) => {
-    // The reporter shows this name.
-    const script = join(directory, `${group.replace(/^packages\/|\/dist\b/g, "").replaceAll("/", "-")}.mjs`);
-    const members = files.filter((path) => groupOf(path) === group);
+  return groupsOf(files).map(({ name, members }) => {
+    const script = join(directory, `${name}.mjs`);
     writeFileSync(
       script,
       `import { runTestFiles } from "${runner}";\nawait runTestFiles(${JSON.stringify(members)});\n`,

@@ -6,6 +6,8 @@ import { inspect } from "node:util";
 
 const MAX_OUTPUT_LINES = 60;
 const STILL_RUNNING_INTERVAL_MS = 60_000;
+/** Node.js 20 reports a test that `--test-name-pattern` excludes as skipped, with this reason. */
+const NOT_SELECTED = "test name does not match pattern";
 
 const indent = (text) => text.replace(/^(?=.)/gm, "    ");
 
@@ -65,6 +67,8 @@ class Results {
   passed = 0;
   skipped = 0;
   failedTitles = [];
+  /** The tests that this machine cannot run, each with the reason if it gives one. */
+  skippedTitles = [];
   /** The names of the current test and of its ancestors. */
   #names = [];
   #hasLastTestFailed = false;
@@ -76,6 +80,8 @@ class Results {
     if (type !== "test:pass" && type !== "test:fail") return undefined;
     this.#hasLastTestFailed = type === "test:fail" && !data.todo;
     if (this.#hasLastTestFailed) return this.#addFailure(data);
+    if (data.skip && data.skip !== NOT_SELECTED)
+      this.skippedTitles.push(data.skip === true ? data.name : `${data.name} (${data.skip})`);
     if (data.skip || data.todo) this.skipped++;
     else if (data.details.type !== "suite" && !isProcess(data)) this.passed++;
     return undefined;
@@ -118,11 +124,12 @@ export default async function* report(events) {
   }
   clearInterval(timer);
   yield* processes.failedOutputs();
-  const { passed, failedTitles, skipped } = results;
+  const { passed, failedTitles, skipped, skippedTitles } = results;
+  if (skippedTitles.length > 0) yield `\nSkipped tests:\n${indent(skippedTitles.join("\n"))}\n`;
   if (failedTitles.length > 0) yield `\nFailed tests:\n${indent(failedTitles.join("\n"))}\n`;
-  if (passed + failedTitles.length === 0 && process.execArgv.some((arg) => arg.startsWith("--test-name-pattern"))) {
+  if (passed + failedTitles.length === 0) {
     process.exitCode = 1;
-    yield "\nNo test ran. Check --test-name-pattern, which is a regular expression.\n";
+    yield "\nNo test ran. Check the selection: --test-name-pattern and CONTRACT are regular expressions.\n";
   }
   yield `\n${passed} passed, ${failedTitles.length} failed, ${skipped} skipped\n`;
 }

@@ -1,7 +1,8 @@
 // `npm test [-- FILTER ...]`: installs, builds, and runs the unit tests, or those that the filters select.
 // `npm run test:integration`, `npm run coverage` and `npm run test:watch` run this script with an option.
 import { spawn, spawnSync } from "node:child_process";
-import { availableParallelism } from "node:os";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { pathToFileURL } from "node:url";
@@ -46,16 +47,48 @@ function exitWith(message) {
   process.exit(1);
 }
 
+function filesOf(filter) {
+  // npm runs a script in the root, and passes the directory in which it was called.
+  return matchingTestFiles(filter, process.env.INIT_CWD).filter((path) => isSlow(path) || !values.integration);
+}
+
 function selectedFiles() {
   if (filters.length === 0) return findTestFiles().filter((path) => isSlow(path) === values.integration);
   const matches = filters.flatMap((filter) => {
-    // npm runs a script in the root, and passes the directory in which it was called.
-    const found = matchingTestFiles(filter, process.env.INIT_CWD).filter((path) => isSlow(path) || !values.integration);
+    const found = filesOf(filter);
     // Every filter must match, so that a moved test cannot silently drop out of CI.
     if (found.length === 0) exitWith(`No test file matches ${filter}. See --help.`);
     return found;
   });
   return [...new Set(matches)].sort();
+}
+
+/** Returns a new file, in which the contract tests report what they run. See packages/recipes/src/contract/selection.ts. */
+function createContractReport() {
+  const directory = mkdtempSync(join(tmpdir(), "vivarium-contract-"));
+  process.on("exit", () => rmSync(directory, { recursive: true }));
+  const file = join(directory, "report");
+  writeFileSync(file, "");
+  return file;
+}
+
+/** Fails unless each alternative of the pattern has run a test, and each filter has too. */
+async function checkContractSelection(pattern, report) {
+  const { selectionProblem } = await import("./test-selection.mjs");
+  const runs = readFileSync(report, "utf8")
+    .split("\n")
+    .slice(0, -1)
+    .map((line) => JSON.parse(line));
+  const problem = selectionProblem(
+    "CONTRACT",
+    pattern,
+    runs.map(({ title }) => title),
+  );
+  if (problem !== undefined) exitWith(problem);
+  const scripts = new Set(runs.map(({ script }) => script));
+  const unused = filters.find((filter) => !filesOf(filter).some((path) => scripts.has(join(root, path))));
+  if (unused !== undefined)
+    exitWith(`CONTRACT selects no test in ${unused}. Correct the pattern, or remove that filter.`);
 }
 
 const isDebugged = inspectOptions.length > 0;
@@ -136,8 +169,11 @@ if (values.watch) {
   for (const script of scripts) run(process.execPath, [...nodeArgs, ...inspectOptions, "--test-reporter=spec", script]);
 } else {
   const args = values.coverage ? [...c8Args, process.execPath, ...testArgs] : testArgs;
-  const { status, error } = spawnSync(process.execPath, args, options);
+  const contractReport = process.env.CONTRACT ? createContractReport() : undefined;
+  const env = { ...process.env, CONTRACT_REPORT: contractReport };
+  const { status, error } = spawnSync(process.execPath, args, { ...options, env });
   if (error) throw error;
+  if (status === 0 && contractReport !== undefined) await checkContractSelection(process.env.CONTRACT, contractReport);
   if (values.coverage) console.log(`HTML report: ${pathToFileURL(join(root, "coverage", "index.html"))}`);
   process.exit(status ?? 1);
 }

@@ -29,6 +29,28 @@ for (const [args, expectedStatus, output] of runs) {
   });
 }
 
+const COST = "contract/cost/cost.slow";
+/** @type {[variables: Record<string, string>, filters: string[], status: number, output: RegExp][]} */
+const selections = [
+  [{ CONTRACT: "^Barrier " }, [COST], 0, /\n1 passed, 0 failed/],
+  [{ CONTRACT: "no such title" }, [COST], 1, /No test ran/],
+  [{ CONTRACT: "^(Barrier|Renamed) " }, [COST], 1, /CONTRACT selects no test with \/\^\(Renamed\) \//],
+  [{ CONTRACT: "^Barrier .cost" }, [COST, "contract/leaks"], 1, /CONTRACT selects no test in contract\/leaks/],
+  [{ CONTRACT: "^Mutex .*1 killed, short.*request 59:" }, ["neighbours/killed"], 1, /CONTRACT selects no test with/],
+  [{ OPERATOR_SEEDS: "1,x" }, ["kubernetes/operator"], 1, /No test ran/],
+];
+for (const [variables, filters, expectedStatus, output] of selections) {
+  test(`npm test with ${JSON.stringify(variables)} and [${filters}] exits with ${expectedStatus}`, () => {
+    const { status, stdout, stderr } = spawnSync(process.execPath, [command[0], ...filters], {
+      ...options,
+      env: { ...options.env, ...variables },
+      encoding: "utf8",
+    });
+    assert.match(stderr + stdout, output);
+    assert.equal(status, expectedStatus);
+  });
+}
+
 test("with --inspect-brk, a test waits for a debugger and runs when that continues it", async (t) => {
   const child = spawn(process.execPath, [...command, "--inspect-brk=0"], options);
   const output = text(child.stdout);

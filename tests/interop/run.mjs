@@ -2,7 +2,7 @@
 // start many servers and depend on timing.
 
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -109,15 +109,21 @@ function selectSuites() {
   const selected = suites
     .filter(({ name, isOptional }) => only?.includes(name) ?? (options.long || !isOptional))
     .filter(({ name, needs }) => !except.includes(name) && (needs === undefined || against.includes(needs)));
+  const excluded = only?.find((name) => !selected.some((suite) => suite.name === name));
+  if (excluded !== undefined) usageError(`--only names the suite "${excluded}", but --against or --except excludes it`);
   if (selected.length === 0) usageError("the options select no suite");
   return selected;
 }
 
-/** Runs a suite. Returns why it failed, or undefined if it passed. */
+/** Node.js 20 reports a test that `--grep` excludes as skipped, with this reason. */
+const NOT_SELECTED = "test name does not match pattern";
+
+/** Runs a suite. Returns the titles of the top-level tests that ran, and why it failed if it did. */
 function runSuite({ name, file }) {
   const path = join(interopDir, `${file}.test.mjs`);
   const dir = mkdtempSync(join(tmpdir(), "interop-report-"));
-  const passFile = join(dir, "passed");
+  const resultFile = join(dir, "results");
+  writeFileSync(resultFile, "");
   const { long, verbose, only, grep } = options;
   const suiteOptions = { suite: name, against, long, verbose, isNamed: only !== undefined };
   const flags = [
@@ -126,16 +132,23 @@ function runSuite({ name, file }) {
     "--test-force-exit",
     "--test-reporter=spec",
     "--test-reporter-destination=stdout",
-    `--test-reporter=${new URL("./lib/pass-reporter.mjs", import.meta.url)}`,
+    `--test-reporter=${new URL("./result-reporter.mjs", import.meta.url)}`,
     "--test-reporter-destination=stdout",
     ...(grep === undefined ? [] : [`--test-name-pattern=${grep}`]),
   ];
-  const env = { ...process.env, INTEROP_OPTIONS: JSON.stringify(suiteOptions), INTEROP_PASS_FILE: passFile };
+  const env = { ...process.env, INTEROP_OPTIONS: JSON.stringify(suiteOptions), INTEROP_RESULT_FILE: resultFile };
   const { status } = spawnSync(process.execPath, [...flags, path], { env, stdio: "inherit" });
-  const hasPassedTest = existsSync(passFile);
+  const tests = readFileSync(resultFile, "utf8")
+    .split("\n")
+    .slice(0, -1)
+    .map((line) => JSON.parse(line));
   rmSync(dir, { recursive: true });
-  if (status !== 0) return "tests failed";
-  return hasPassedTest ? undefined : "no test ran";
+  const titles = tests.filter(({ nesting, skip }) => nesting === 0 && !skip).map((test) => test.name);
+  if (status !== 0) return { titles, failure: "tests failed" };
+  // A test gives a reason if the machine lacks something. The options deselect a test without one.
+  const skipped = tests.find(({ skip }) => typeof skip === "string" && skip !== NOT_SELECTED);
+  if (skipped !== undefined) return { titles, failure: `"${skipped.name}" cannot run here: ${skipped.skip}` };
+  return { titles, failure: titles.length > 0 ? undefined : "no test ran" };
 }
 
 async function build() {
@@ -163,14 +176,23 @@ async function main() {
   for (const suite of selected) {
     console.log(`\n--- ${suite.name}`);
     const startedAt = Date.now();
-    const failure = runSuite(suite);
-    results.push({ name: suite.name, failure, seconds: Math.round((Date.now() - startedAt) / 1000) });
+    const result = runSuite(suite);
+    results.push({ name: suite.name, ...result, seconds: Math.round((Date.now() - startedAt) / 1000) });
   }
   console.log();
   for (const { name, failure, seconds } of results) {
     console.log(failure === undefined ? `ok    ${name} (${seconds} s)` : `FAIL  ${name} (${seconds} s): ${failure}`);
   }
-  return results.every(({ failure }) => failure === undefined);
+  if (results.some(({ failure }) => failure !== undefined)) return false;
+  // It needs a package that the build installs.
+  const { selectionProblem } = await import("../../scripts/test-selection.mjs");
+  const problem = selectionProblem(
+    "--grep",
+    options.grep ?? "",
+    results.flatMap(({ titles }) => titles),
+  );
+  if (problem !== undefined) console.log(`FAIL  ${problem}`);
+  return problem === undefined;
 }
 
 process.exitCode = (await main()) ? 0 : 1;

@@ -10,6 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect } from "../../../packages/client/dist/index.js";
+import { selectionProblem } from "../../../scripts/test-selection.mjs";
 import { startApache } from "../lib/apache.mjs";
 import { openBrowser } from "../lib/browser.mjs";
 import { startGateway } from "../lib/gateway.mjs";
@@ -109,4 +110,8 @@ if (long && against.includes("apache")) {
 
 const slowSteps = { ...dataSteps, ...dialogSteps, ...operatorSteps, ...recipeSteps, ...connectionSteps };
 
-test("the console against vivarium", (t) => runSteps(t, startVivarium, { ...steps, ...(includeSlow && slowSteps) }));
+test("the console against vivarium", (t) => {
+  const allSteps = { ...steps, ...(includeSlow && slowSteps) };
+  assert.ifError(selectionProblem("STEPS", process.env.STEPS ?? "", Object.keys(allSteps)));
+  return runSteps(t, startVivarium, allSteps);
+});

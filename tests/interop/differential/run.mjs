@@ -150,6 +150,7 @@ async function retry({ name, steps, settings }) {
 
 const startedMs = Date.now();
 const list = selectWorkloads();
+if (list.length === 0) throw new Error(`the options select no scenario and no seed\n\n${usage}`);
 let operations = 0;
 let next = startPair(names, list[0]?.settings);
 for (const [i, workload] of list.entries()) {

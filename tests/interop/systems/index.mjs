@@ -99,7 +99,11 @@ export async function runSystems(options) {
   const runsOf = ({ runs }) =>
     Object.entries(runs).filter(([scenario, at]) => selectedScenarios.includes(scenario) && on.includes(at));
   const selectedSetups = setups.filter((setup) => runsOf(setup).length > 0);
-  if (selectedSetups.length === 0) usageError(`${selectedScenarios} does not run on ${on}: use --on three.`);
+  const runs = selectedSetups.flatMap(runsOf);
+  const unused = options.scenarios?.split(",").find((name) => !runs.some(([scenario]) => scenario === name));
+  if (unused !== undefined) usageError(`${unused} does not run on ${on}: use --on three.`);
+  const idle = options.on?.split(",").find((name) => !runs.some(([, column]) => column === name));
+  if (idle !== undefined) usageError(`${selectedScenarios} does not run on ${idle}: remove it from --on.`);
   // Exit normally on Ctrl-C, so that the exit handlers kill all child processes.
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
   for (const system of list) await system.prepare();

@@ -24,16 +24,10 @@ const ADDRESSES = times(30, (i) => `127.0.2.${i + 1}`);
 /** The longest wait for the server to finish with the input of closed connections. */
 const SETTLE_MS = 1500;
 
-/**
- * Returns the attacks whose names match.
- *
- * @throws Error if there is none.
- */
+/** Returns the attacks whose names match. */
 export function selectAttacks(pattern: RegExp): Attack[] {
   const attacks = [...inputAttacks(), ...memoryAttacks(), ...storedDataAttacks()];
-  const selected = attacks.filter(({ name }) => pattern.test(name));
-  if (selected.length === 0) throw new Error(`no attack matches ${pattern}; --list prints their names`);
-  return selected;
+  return attacks.filter(({ name }) => pattern.test(name));
 }
 
 /**

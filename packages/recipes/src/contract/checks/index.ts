@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import process from "node:process";
-import { test } from "node:test";
 import type { AnyEntry } from "../entry.ts";
 import { type Check, runCheck } from "../scenario.ts";
+import { testIfSelected } from "../selection.ts";
 import { argumentChecks } from "./arguments.ts";
 import { methodChecks } from "./methods.ts";
 import { TYPICAL_USE_CHECKS } from "./typical-use.ts";
@@ -21,9 +20,8 @@ export function checksOf(entry: AnyEntry): Check[] {
 
 /** Defines a test for each check that applies, if its title matches the regular expression in `CONTRACT`. */
 export function defineTests(entry: AnyEntry, checks: readonly Check[]): void {
-  const filter = new RegExp(process.env["CONTRACT"] ?? "");
   for (const check of checks) {
     const title = `${entry.name} [${check.id}] ${check.title}`;
-    if (filter.test(title) && entry.notApplicable?.[check.id] === undefined) test(title, () => runCheck(entry, check));
+    if (entry.notApplicable?.[check.id] === undefined) testIfSelected(title, () => runCheck(entry, check));
   }
 }

@@ -1,11 +1,10 @@
 /** Measures what an operation costs in virtual time, and checks how that depends on contention and on value sizes. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import process from "node:process";
-import { test } from "node:test";
 import type { AnyEntry } from "../entry.ts";
 import { ObservedClient } from "../observed-client.ts";
 import { PARENT, PATH, runCheck, type Scenario } from "../scenario.ts";
+import { testIfSelected } from "../selection.ts";
 import { COSTS, type Cost, WORKLOADS, type Workload } from "./workloads.ts";
 
 const ROUND_TRIP_MS = 50;
@@ -137,25 +136,21 @@ async function measureLoad({ server }: Scenario, workload: Workload, nodes: numb
 
 /** Defines the cost checks of a recipe whose titles match the regular expression in `CONTRACT`. */
 export function defineCostTests(entry: AnyEntry): void {
-  const filter = new RegExp(process.env["CONTRACT"] ?? "");
   const [name = ""] = entry.name.split(" ");
   const workload = WORKLOADS[name] ?? assert.fail(`add ${name} to WORKLOADS`);
   const title = `${name} [cost: contenders] an operation costs no more with many contenders or large values`;
-  if (filter.test(title)) {
-    test(title, async (t) => {
-      const { grows = [], hasValues } = workload;
-      const small = await measureSeries(entry, workload, VALUE_BYTES.small);
-      for (const cost of COSTS) t.diagnostic(`${cost}: ${small.map((costs) => costs[cost].toFixed(1)).join(", ")}`);
-      assert.deepEqual(growthProblems(small, grows), []);
-      if (hasValues !== true) return;
-      const large = await measureSeries(entry, workload, VALUE_BYTES.large);
-      assert.deepEqual([...growthProblems(large, grows), ...sizeProblems(small, large)], []);
-    });
-  }
+  testIfSelected(title, async (t) => {
+    const { grows = [], hasValues } = workload;
+    const small = await measureSeries(entry, workload, VALUE_BYTES.small);
+    for (const cost of COSTS) t.diagnostic(`${cost}: ${small.map((costs) => costs[cost].toFixed(1)).join(", ")}`);
+    assert.deepEqual(growthProblems(small, grows), []);
+    if (hasValues !== true) return;
+    const large = await measureSeries(entry, workload, VALUE_BYTES.large);
+    assert.deepEqual([...growthProblems(large, grows), ...sizeProblems(small, large)], []);
+  });
   for (const { nodes, valueBytes } of workload.load === undefined ? [] : BULK_LOADS) {
     const loadTitle = `${name} [cost: bulk load] ${nodes} nodes of ${valueBytes} bytes take few round trips`;
-    if (!filter.test(loadTitle)) continue;
-    test(loadTitle, async (t) => {
+    testIfSelected(loadTitle, async (t) => {
       const roundTrips = await onNewServer(entry, (scenario) => measureLoad(scenario, workload, nodes, valueBytes));
       t.diagnostic(`round trips: ${roundTrips}`);
       assert.ok(roundTrips <= MAX_LOAD_ROUND_TRIPS, `${roundTrips} round trips; the limit is ${MAX_LOAD_ROUND_TRIPS}`);

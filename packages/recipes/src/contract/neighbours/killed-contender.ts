@@ -7,6 +7,7 @@ import { distantProcess } from "../distant-network.ts";
 import type { AnyEntry, Context } from "../entry.ts";
 import { ObservedClient } from "../observed-client.ts";
 import { type Clients, Outcome, runCheck, type Scenario, SESSION_TIMEOUT_MS, STEP_LIMIT_MS } from "../scenario.ts";
+import { isSelected, reportRun } from "../selection.ts";
 import type { FaultyProcess } from "../sweep/faulty-process.ts";
 
 /** The time for the survivor's own requests, including those of the use that it had begun before the kill. */
@@ -173,15 +174,15 @@ async function killAt(scenario: Scenario, { victims, timeoutMs, extensions }: Va
 
 /** Defines a test for each variant. `CONTRACT` and `CONTRACT_STRIDE` select requests as in the fault sweep. */
 export function defineKillTests(entry: AnyEntry): void {
-  const filter = new RegExp(process.env["CONTRACT"] ?? "");
   const stride = Number(process.env["CONTRACT_STRIDE"] ?? 1);
   assert.ok(Number.isInteger(stride) && stride > 0, "CONTRACT_STRIDE must be a positive integer");
   for (const [offset, variant] of VARIANTS.entries()) {
     const { victims, timeoutMs, extensions } = variant;
     const timeouts = timeoutMs === SHORT_TIMEOUT_MS ? "short" : "long";
     const title = `${entry.name} [neighbour: killed] ${victims} killed, ${timeouts} timeouts, ${extensions ? "with" : "without"} extensions`;
+    const titleAt = (at: number): string => `${title}, request ${at}:`;
     const selected = Array.from({ length: MAX_REQUESTS }, (_, index) => index + 1).filter(
-      (at) => (at + offset) % stride === 0 && filter.test(`${title}, request ${at}:`),
+      (at) => (at + offset) % stride === 0 && isSelected(titleAt(at)),
     );
     if (selected.length === 0) continue;
     test(title, async () => {
@@ -191,9 +192,10 @@ export function defineKillTests(entry: AnyEntry): void {
           wasKilled = await killAt(scenario, variant, at);
         };
         await runCheck(entry, { id: "neighbour: killed", title, run }).catch((cause) => {
-          throw new Error(`${title}, request ${at}: ${cause.message}`, { cause });
+          throw new Error(`${titleAt(at)} ${cause.message}`, { cause });
         });
         if (!wasKilled) return;
+        reportRun(titleAt(at));
       }
     });
   }

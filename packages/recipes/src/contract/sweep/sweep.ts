@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { remainingEphemerals } from "../../testing/recipe-test.ts";
 import type { AnyEntry, BusyTask } from "../entry.ts";
 import { Outcome, runCheck, type Scenario } from "../scenario.ts";
+import { isSelected, reportRun } from "../selection.ts";
 import { BusyContext, RECEIPTS } from "./busy-context.ts";
 import { FAULTS, type Fault, type FaultTarget, GIVE_UP_AFTER_MS, SESSION_TIMEOUT_MS } from "./faults.ts";
 import { FaultyProcess, type SentRequest } from "./faulty-process.ts";
@@ -186,18 +187,18 @@ function titleOf({ entry, task, extensions }: Workload, fault: Fault): string {
 const faultlessRuns = new WeakMap<Workload, Promise<SentRequest[]>>();
 
 /**
- * Injects a fault at each request for which `isSelected` returns true.
+ * Injects a fault at each request for which `isHit` returns true.
  * @throws Error at the first run that fails
  * @public
  */
-export async function sweep(workload: Workload, fault: Fault, isSelected = (_at: number) => true): Promise<void> {
+export async function sweep(workload: Workload, fault: Fault, isHit = (_at: number) => true): Promise<void> {
   const faultless = faultlessRuns.get(workload) ?? runOnce(workload);
   faultlessRuns.set(workload, faultless);
   const requests = await faultless;
   assert.ok(requests.length <= MAX_REQUESTS, `the task sends ${requests.length} requests, which is too many`);
   for (const [index, request] of requests.entries()) {
     const at = index + 1;
-    if (!isSelected(at) || fault.appliesTo?.(request) === false) continue;
+    if (fault.appliesTo?.(request) === false || !isHit(at)) continue;
     try {
       const sent = await runOnce(workload, { fault, at });
       assert.equal(sent[index]?.op, request.op, "the run is not deterministic: the fault has missed its request");
@@ -213,7 +214,6 @@ export async function sweep(workload: Workload, fault: Fault, isSelected = (_at:
  * With `CONTRACT_STRIDE=N`, each fault hits only every Nth request, and consecutive faults hit different ones.
  */
 export function defineSweep(entry: AnyEntry): void {
-  const filter = new RegExp(process.env["CONTRACT"] ?? "");
   const stride = Number(process.env["CONTRACT_STRIDE"] ?? 1);
   assert.ok(Number.isInteger(stride) && stride > 0, "CONTRACT_STRIDE must be a positive integer");
   const numbers = Array.from({ length: MAX_REQUESTS }, (_, index) => index + 1);
@@ -221,9 +221,13 @@ export function defineSweep(entry: AnyEntry): void {
     for (const [offset, fault] of FAULTS.entries()) {
       if (fault.needsExtensions && !workload.extensions) continue;
       const title = titleOf(workload, fault);
-      const isSelected = (at: number): boolean =>
-        (at + offset) % stride === 0 && filter.test(`${title}, request ${at} of`);
-      if (numbers.some(isSelected)) test(title, () => sweep(workload, fault, isSelected));
+      const titleAt = (at: number): string => `${title}, request ${at} of`;
+      const isHit = (at: number): boolean => (at + offset) % stride === 0 && isSelected(titleAt(at));
+      const reportIfHit = (at: number): boolean => {
+        if (isHit(at)) reportRun(titleAt(at));
+        return isHit(at);
+      };
+      if (numbers.some(isHit)) test(title, () => sweep(workload, fault, reportIfHit));
     }
   }
 }
