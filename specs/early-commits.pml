@@ -20,7 +20,7 @@
  *   - The messages of election and discovery. A quorum elects a leader and accepts its epoch in one step.
  *   - SNAP, reconfig, observers, the oracle, lost disks and repairs, and Apache peers.
  *   - Clients, and with them the section "Order" of the design.
- *   - Held commits, and the COMMIT that the leader omits after DURABLE.
+ *   - Throttled commits, and the COMMIT that the leader omits after DURABLE.
  *
  * Searches
  *   @check one-write -DEPOCHS=2 -DWRITES=1

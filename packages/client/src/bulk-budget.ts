@@ -34,7 +34,7 @@ interface Admission extends SizedRequest {
  * upper bound does not depend on any measurement: it is what the client can wait for on a slow link.
  *
  * Invariant: a read is admitted only if the bytes in flight then stay within the limit, or if all but the exempt read
- * stay within `MIN_LIMIT_BYTES`. So a read of any size makes progress, and does not have to drain the connection first.
+ * stay within `MIN_LIMIT_BYTES`. So a read of any size makes progress, and does not have to wait for an idle connection.
  */
 export class BulkBudget {
   readonly #maxRequests: number;

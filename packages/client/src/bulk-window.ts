@@ -40,7 +40,7 @@ interface BulkRead extends MeasuredRead {
 }
 
 /**
- * Holds back the reads that the library makes in bulk. Responses arrive in order, so a ping or another call waits for all
+ * Limits the reads that the library makes in bulk. Responses arrive in order, so a ping or another call waits for all
  * that are in flight. A client has one window, which its caches, listings and queues share.
  *
  * ```text
@@ -134,7 +134,7 @@ export class BulkWindow {
   dropSettled(): void {
     for (const read of this.#waiting) if (read.request.settled) this.#remove(read);
     for (const reads of [this.#new.reads, this.#deferred.reads, this.#ready]) {
-      reads.unshiftAll(reads.drain().filter((read) => this.#waiting.has(read)));
+      reads.unshiftAll(reads.takeAll().filter((read) => this.#waiting.has(read)));
     }
   }
 

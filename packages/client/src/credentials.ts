@@ -118,11 +118,11 @@ export class Credentials {
   }
 
   connectionLost(): void {
-    this.#pending.drain();
+    this.#pending.takeAll();
   }
 
   failAll(error: () => Error): void {
-    this.#pending.drain();
+    this.#pending.takeAll();
     for (const credential of this.#credentials) credential.markRejected(error);
   }
 }

@@ -190,7 +190,7 @@ export class RequestQueue {
 
   /** Removes waiting requests that were cancelled or timed out. Those in flight stay until their responses arrive. */
   dropSettled(): void {
-    this.#waiting.unshiftAll(this.#waiting.drain().filter((request) => !request.settled));
+    this.#waiting.unshiftAll(this.#waiting.takeAll().filter((request) => !request.settled));
     this.#bulk.dropSettled();
     this.notifyIfDrained();
   }
@@ -213,13 +213,13 @@ export class RequestQueue {
 
   /** Removes and returns the requests in flight. The caller must fail them, `resend` them or set `interrupted`. */
   connectionLost(): Request[] {
-    this.#ahead.drain();
+    this.#ahead.takeAll();
     this.#isHeld = false;
     const bulkReads = this.#replaceBulkWindow();
     // Internal requests, such as the probes of bulk reads, belong to one connection.
-    this.#requeue(this.#waiting.drain().filter((request) => !(request instanceof InternalRequest)));
+    this.#requeue(this.#waiting.takeAll().filter((request) => !(request instanceof InternalRequest)));
     for (const read of bulkReads) if (this.#bulk.add(read)) this.#waiting.push(read);
-    return this.#inFlight.drain();
+    return this.#inFlight.takeAll();
   }
 
   /** Returns the reads that were waiting in the old window. */
@@ -255,12 +255,12 @@ export class RequestQueue {
   }
 
   failAll(error: (request: Request) => Error): void {
-    this.#ahead.drain();
+    this.#ahead.takeAll();
     this.#isHeld = false;
     const requests = [
       ...this.interrupted,
-      ...this.#inFlight.drain(),
-      ...this.#waiting.drain(),
+      ...this.#inFlight.takeAll(),
+      ...this.#waiting.takeAll(),
       ...this.#replaceBulkWindow(),
     ];
     this.interrupted = [];

@@ -165,7 +165,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     if (this.#closed) return;
     this.#endZxid = this.zxid;
     this.#end();
-    this.#events.drain();
+    this.#events.takeAll();
     await this.#settings.remove(this, options);
   }
 
@@ -177,7 +177,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     this.#closed = true;
     this.#endZxid ??= this.position.zxid;
     this.#settings.onEnd();
-    for (const consumer of this.#consumers.drain()) {
+    for (const consumer of this.#consumers.takeAll()) {
       if (this.#error === undefined) consumer.resolve(DONE);
       else consumer.reject(this.#error);
     }
@@ -242,7 +242,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
   /** Replaces all buffered events with one `gap`, because the consumer has to read again anyway. */
   #overflow(): void {
     const { zxid } = this;
-    this.#events.drain();
+    this.#events.takeAll();
     this.#events.push({ event: { type: "gap", path: this.path, zxid, reason: "overflow" }, afterZxid: zxid });
   }
 }

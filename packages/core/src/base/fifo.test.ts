@@ -19,8 +19,8 @@ const steps = {
     fifo.unshiftAll(items);
     model.unshift(...items);
   },
-  drain: (fifo: Fifo<number>, model: number[], n: number) => {
-    if (n % 8 === 0) assert.deepEqual(fifo.drain(), model.splice(0));
+  takeAll: (fifo: Fifo<number>, model: number[], n: number) => {
+    if (n % 8 === 0) assert.deepEqual(fifo.takeAll(), model.splice(0));
   },
 };
 

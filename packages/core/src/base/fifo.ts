@@ -66,7 +66,7 @@ export class Fifo<T> {
   }
 
   /** Removes and returns all items, oldest first. */
-  drain(): T[] {
+  takeAll(): T[] {
     const items = this.toArray();
     this.clear();
     return items;

@@ -39,7 +39,7 @@ export interface MemoryConsumer {
    */
   readonly protectedBytes?: number | undefined;
   /**
-   * Whether the consumer's buffers are draining normally. Such a consumer is shed after the stalled consumers of the
+   * Whether the consumer's buffers are emptying normally. Such a consumer is shed after the stalled consumers of the
    * same owner. Called only when the budget is exhausted. Default false.
    */
   isProgressing?(): boolean;

@@ -6,7 +6,7 @@ const WORK_MS = 40;
 const ACCEPT_MS = 0.25;
 
 /** Models an event loop that accepts one connection per turn, alongside work that keeps deferring itself. */
-function drain(backlog: number) {
+function acceptAll(backlog: number) {
   let nowMs = 0;
   let workMs = 0;
   const pendingCallbacks: (() => void)[] = [];
@@ -28,12 +28,12 @@ function drain(backlog: number) {
   return { nowMs, workMs };
 }
 
-test("deferred work is held back while a backlog of connections is accepted", () => {
-  assert.ok(drain(400).workMs <= 5 * WORK_MS);
+test("deferred work is delayed while a backlog of connections is accepted", () => {
+  assert.ok(acceptAll(400).workMs <= 5 * WORK_MS);
 });
 
 test("a flood of connections leaves about half of the time to other work", () => {
-  const { nowMs, workMs } = drain(100_000);
+  const { nowMs, workMs } = acceptAll(100_000);
   assert.ok(workMs / nowMs > 0.45);
 });
 

@@ -1,8 +1,8 @@
 import { performance } from "node:perf_hooks";
 import { nextTurn } from "./system-timers.ts";
 
-/** The longest time for which deferred work is held back while a burst of connections is accepted. */
-const MAX_HOLD_MS = 50;
+/** The longest time for which deferred work is delayed while a burst of connections is accepted. */
+const MAX_DELAY_MS = 50;
 
 /** The parts of the event loop that {@link AcceptPriority} needs. */
 export interface EventLoop {
@@ -16,14 +16,14 @@ export interface EventLoop {
  * Node.js accepts one connection per listener in each event-loop turn. If deferred work makes each turn take 50 ms, a
  * health check behind 400 other connections would wait for 20 seconds.
  *
- * As long as every turn accepts a connection, deferred work is therefore held back, which keeps the turns short. Each
- * such hold lasts at most as long as the time since the previous hold ended, so a flood of connections gets no more
+ * As long as every turn accepts a connection, deferred work is therefore delayed, which keeps the turns short. Each
+ * such delay lasts at most as long as the time since the previous delay ended, so a flood of connections gets no more
  * than half of the time.
  */
 export class AcceptPriority {
   readonly #loop: EventLoop;
-  /** The work that is held back; null if there is no hold. */
-  #heldCallbacks: (() => void)[] | null = null;
+  /** The work that is delayed; null if there is no delay. */
+  #delayedCallbacks: (() => void)[] | null = null;
   #hasAccepted = false;
   #releasedMs = Number.NEGATIVE_INFINITY;
 
@@ -33,33 +33,33 @@ export class AcceptPriority {
 
   /** Runs the callback in a later turn. Callbacks run in the order of the calls. */
   defer(callback: () => void): void {
-    if (this.#heldCallbacks === null) this.#loop.nextTurn(callback);
-    else this.#heldCallbacks.push(callback);
+    if (this.#delayedCallbacks === null) this.#loop.nextTurn(callback);
+    else this.#delayedCallbacks.push(callback);
   }
 
   /** Records that a listener has accepted a connection, so more may be waiting. */
   recordAccept(): void {
     this.#hasAccepted = true;
-    if (this.#heldCallbacks !== null) return;
-    const heldCallbacks: (() => void)[] = [];
-    this.#heldCallbacks = heldCallbacks;
-    // Time the hold from the end of this turn, because this turn still runs the work that was deferred earlier.
+    if (this.#delayedCallbacks !== null) return;
+    const delayedCallbacks: (() => void)[] = [];
+    this.#delayedCallbacks = delayedCallbacks;
+    // Time the delay from the end of this turn, because this turn still runs the work that was deferred earlier.
     this.#loop.nextTurn(() => {
       const nowMs = this.#loop.monotonicMs();
-      this.#holdUntil(nowMs + Math.min(nowMs - this.#releasedMs, MAX_HOLD_MS), heldCallbacks);
+      this.#delayUntil(nowMs + Math.min(nowMs - this.#releasedMs, MAX_DELAY_MS), delayedCallbacks);
     });
   }
 
-  #holdUntil(deadlineMs: number, heldCallbacks: readonly (() => void)[]): void {
+  #delayUntil(deadlineMs: number, delayedCallbacks: readonly (() => void)[]): void {
     const nowMs = this.#loop.monotonicMs();
     if (this.#hasAccepted && nowMs < deadlineMs) {
       this.#hasAccepted = false;
-      this.#loop.nextTurn(() => this.#holdUntil(deadlineMs, heldCallbacks));
+      this.#loop.nextTurn(() => this.#delayUntil(deadlineMs, delayedCallbacks));
       return;
     }
-    this.#heldCallbacks = null;
+    this.#delayedCallbacks = null;
     this.#releasedMs = nowMs;
-    for (const callback of heldCallbacks) this.#loop.nextTurn(callback);
+    for (const callback of delayedCallbacks) this.#loop.nextTurn(callback);
   }
 }
 

@@ -73,7 +73,7 @@ export class MemoryNetwork {
     if (!this.isCut(from, to)) this.#partitions.set(`${from} ${to}`, []);
   }
 
-  /** Heals a partition and delivers the data that it held back. */
+  /** Heals a partition and delivers the data that it delayed. */
   heal(from: string, to: string): void {
     for (const action of this.#partitions.get(`${from} ${to}`) ?? []) this.clock.defer(action);
     this.#partitions.delete(`${from} ${to}`);

@@ -81,8 +81,8 @@ export class EventReplay {
   close(): void {
     if (this.hasFailed) return;
     this.#closing.abort();
-    this.#pending.drain();
-    this.#batch.drain();
+    this.#pending.takeAll();
+    this.#batch.takeAll();
     this.#account.close();
     this.onProgress();
   }

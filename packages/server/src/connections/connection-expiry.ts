@@ -122,7 +122,8 @@ export class ConnectionExpiry {
   #closeSuspected(): boolean {
     const due = this.#suspicion.takeDue(this.#sweepMs, SWEEP_BATCH_SIZE);
     for (const { connection } of due) {
-      const isBeingRead = !connection.receiveBuffer.isDeferred && !connection.receiveBuffer.readControl.isHeldBack;
+      const isBeingRead =
+        !connection.receiveBuffer.isDeferred && !connection.receiveBuffer.readControl.isProcessingPaused;
       if (isBeingRead)
         closeAndDestroy(connection, "the client is silent and failureDetector.connections suspects that it has failed");
     }

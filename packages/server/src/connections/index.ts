@@ -5,7 +5,7 @@ export { ClientListener, type ClientService } from "./client-listener.ts";
 export { type ConnectionKind, ConnectionThrottle, type ConnectionThrottleOptions } from "./connection-throttle.ts";
 export type { EndedTerm } from "./held-connections.ts";
 export { RESERVED_XID_REST, withSignOf } from "./long-xids.ts";
-export { HANDOVER_PARK_MS } from "./parked-connections.ts";
+export { SUCCESSOR_PARK_MS } from "./parked-connections.ts";
 export { PauseReason } from "./read-control.ts";
 export { newRequest, type PendingRequest, releaseFrame } from "./receive-buffer.ts";
 export { WATCH_HEAP_SHARE, WatchLimit } from "./watch-limit.ts";

@@ -205,7 +205,7 @@ test("throttled_op_wait_time: a request that waited longer is not executed and g
   await client.call(create("/a"));
   client.take();
   bed.disk.syncDelayMs = 150;
-  client.sendBatch(setData("/a", "first"), setData("/a", "held back"), ping);
+  client.sendBatch(setData("/a", "first"), setData("/a", "paused"), ping);
   await bed.clock.run(1000);
   assert.deepEqual(summarizePackets(client.take()), ["#2 OK", "#3 THROTTLEDOP", "#-2 OK"]);
   assert.equal(dataOf(await client.call(getData("/a"))), "first");

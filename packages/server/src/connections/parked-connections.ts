@@ -2,13 +2,13 @@ import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ClientConnection } from "./client-connection.ts";
 import { PauseReason } from "./read-control.ts";
 
-/** The longest wait for the next leader in a handover, which usually takes a tenth of this. */
-export const HANDOVER_PARK_MS = 1000;
+/** The longest wait for a successor that the leader has appointed, which usually takes a tenth of this. */
+export const SUCCESSOR_PARK_MS = 1000;
 /** A parked connection is read up to this much input, so that the server notices if its client gives up. */
 const READ_AHEAD_BYTES = 4 << 10;
 
 /**
- * Parks connections that arrive during a handover or an election: they stay open but get no answer until this server
+ * Parks connections that arrive during a change of the leader: they stay open but get no answer until this server
  * serves clients again. If they were refused, their clients would find the other servers in the same state, and then
  * back off or wait at a leader that hangs.
  */

@@ -47,7 +47,7 @@ export class ReadControl {
   /**
    * Whether the processing of requests that were already received is paused too, and not only reading from the socket.
    */
-  get isHeldBack(): boolean {
+  get isProcessingPaused(): boolean {
     return (this.#reasons & ~PauseReason.input) !== 0;
   }
 

@@ -1,6 +1,6 @@
 import { Capability } from "@vivarium/core/protocol";
 import type { ServerConfig } from "../config/index.ts";
-import { type ClientListener, type EndedTerm, HANDOVER_PARK_MS } from "../connections/index.ts";
+import { type ClientListener, type EndedTerm, SUCCESSOR_PARK_MS } from "../connections/index.ts";
 import type { NotKeptReason } from "../metrics/index.ts";
 import type { ZooKeeperServer } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
@@ -53,7 +53,7 @@ export class ConnectionHold {
     const { listener, config } = this.#options;
     listener.suspendService("this server has lost its quorum", this.#holdFor(term, end));
     const electionMs = isEstablished ? config.connectionHoldMs : 0;
-    const waitMs = Math.max(electionMs, end.successor === undefined ? 0 : HANDOVER_PARK_MS);
+    const waitMs = Math.max(electionMs, end.successor === undefined ? 0 : SUCCESSOR_PARK_MS);
     if (end.hasTimedOut) listener.stopAwaitingSuccessor();
     else if (waitMs > 0) listener.awaitSuccessor(waitMs);
   }

@@ -147,7 +147,7 @@ test("a write that follows a pending reconfig which names the leader succeeds du
   await ensemble.end();
 });
 
-test("a follower takes writes again if the handover that it was told of does not happen", async () => {
+test("a follower takes writes again if the transfer that it was told of does not happen", async () => {
   const { ensemble, leader, first } = await start({ latencyMs: 3 });
   const client = await ensemble.client(first, SESSION);
   void leader.peer.stop({ transferLeadership: true });
@@ -369,12 +369,12 @@ test("a session that was resumed with a longer timeout keeps it under the next l
   await ensemble.end();
 });
 
-test("a reconfig is refused during a handover", async () => {
+test("a reconfig is refused during a leadership transfer", async () => {
   const started = await start({ settings: RECONFIG });
   const { ensemble, first, second } = started;
   const request = reconfig({ joiningServers: `leader=${first.id}` });
   const client = await ensemble.client(first, SESSION);
-  // The follower has not heard of the handover when it forwards the request.
+  // The follower has not heard of the transfer when it forwards the request.
   ensemble.network.cut(started.leader.host, first.host);
   await move(started);
   await ensemble.settle();

@@ -385,10 +385,10 @@ const MAY_USE_TLS = { portUnification: true, "ssl.quorum.keyStore.location": "/u
 
 /**
  * Blocks all members with a multi for a second. As with TLS, each member's first heartbeats leave, and its later writes to
- * other members are held back for `heldMs`. syncLimit is 5 seconds, and initLimit is 10.
+ * other members are delayed for `delayMs`. syncLimit is 5 seconds, and initLimit is 10.
  */
-async function blockWithHeldWrites(
-  heldMs: number,
+async function blockWithDelayedWrites(
+  delayMs: number,
   settings: Settings,
   { observers = 0, blocksOnlyLeader = false } = {},
 ): Promise<Ensemble> {
@@ -406,12 +406,12 @@ async function blockWithHeldWrites(
   // The short timeout applies from the first heartbeat on.
   await ensemble.run(600);
   const sizeBefore = target.tree().nodes.size;
-  const releaseMs = ensemble.clock.monotonicMs() + heldMs;
+  const releaseMs = ensemble.clock.monotonicMs() + delayMs;
   const memberAt = (host: string) => ensemble.up.find((candidate) => candidate.host === host);
   latencyMs = (from, to) => {
     const sender = blockedMembers.find(({ host }) => host === from);
-    const isHeld = memberAt(to) !== undefined && (sender?.tree.nodes.size ?? 0) > sizeBefore + NODES / 2;
-    return isHeld ? Math.max(0, releaseMs - ensemble.clock.monotonicMs()) : 0;
+    const isDelayed = memberAt(to) !== undefined && (sender?.tree.nodes.size ?? 0) > sizeBefore + NODES / 2;
+    return isDelayed ? Math.max(0, releaseMs - ensemble.clock.monotonicMs()) : 0;
   };
   writer.send(createAll("n"));
   return ensemble;
@@ -435,11 +435,11 @@ for (const { description, settings, blocksOnlyLeader = false, toleratedMs, fatal
   },
   { description: "TLS", settings: MAY_USE_TLS, toleratedMs: 3000, fatalMs: 6000 },
 ]) {
-  for (const heldMs of [toleratedMs, fatalMs]) {
-    const causesElection = heldMs === fatalMs;
-    test(`with ${description}, heartbeats that are held back for ${heldMs} ms cause ${causesElection ? "an" : "no"} election`, async () => {
-      const ensemble = await blockWithHeldWrites(heldMs, settings, { blocksOnlyLeader });
-      await ensemble.run(heldMs + 1000);
+  for (const delayMs of [toleratedMs, fatalMs]) {
+    const causesElection = delayMs === fatalMs;
+    test(`with ${description}, heartbeats that are delayed for ${delayMs} ms cause ${causesElection ? "an" : "no"} election`, async () => {
+      const ensemble = await blockWithDelayedWrites(delayMs, settings, { blocksOnlyLeader });
+      await ensemble.run(delayMs + 1000);
       const warnings = ensemble.members.flatMap((blocked) => blocked.logged("warn"));
       assert.equal(warnings.includes("looking for a leader again"), causesElection);
       await ensemble.end();
@@ -453,7 +453,7 @@ for (const [master, settings] of [
 ] as const) {
   test(`no learner leaves during a long step of the leader, with an observer of ${master}`, async () => {
     const allSettings = { fastFailover: true, ...MAY_USE_TLS, ...settings };
-    const ensemble = await blockWithHeldWrites(4000, allSettings, { observers: 1, blocksOnlyLeader: true });
+    const ensemble = await blockWithDelayedWrites(4000, allSettings, { observers: 1, blocksOnlyLeader: true });
     await ensemble.run(6000);
     const warnings = [...ensemble.followers, ensemble.member(4)].flatMap((learner) => learner.logged("warn"));
     assert.doesNotMatch(warnings.join("\n"), /looking for a leader again/);
@@ -462,7 +462,7 @@ for (const [master, settings] of [
 }
 
 test("short steps do not prolong the announcement of a long one", async () => {
-  const ensemble = await blockWithHeldWrites(0, { fastFailover: true, ...MAY_USE_TLS });
+  const ensemble = await blockWithDelayedWrites(0, { fastFailover: true, ...MAY_USE_TLS });
   const { leader, followers } = ensemble;
   const writer = await ensemble.client(leader);
   for (let round = 0; round < 10; round++) {

@@ -7,7 +7,7 @@ import { LongSteps } from "./long-steps.ts";
 const SYNC_TIMEOUT_MS = 10_000;
 const BUSY = { extension: { isBusy: true } } as Notification;
 
-// TLS holds back the further announcements of a step, so the first one must suffice.
+// TLS delays the further announcements of a step, so the first one must suffice.
 for (const [description, tls, excusedMs] of [
   ["sslQuorum", { sslQuorum: true, portUnification: false }, SYNC_TIMEOUT_MS],
   ["portUnification", { sslQuorum: false, portUnification: true }, SYNC_TIMEOUT_MS],

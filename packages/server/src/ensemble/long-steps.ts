@@ -21,7 +21,7 @@ export interface LongStepsOptions {
  *
  * The server sends heartbeats on its quorum connections from within the step, which Apache peers understand too. But
  * those may not leave before the step ends: Node.js completes a TLS write, or a write under backpressure, only in a later
- * turn of the event loop, and holds back all writes behind it.
+ * turn of the event loop, and delays all writes behind it.
  *
  * With `fastFailover`, the server therefore also announces the step on its election connections. These are idle, so at
  * least the first notification leaves at once. An announcement suspends only the short timeout. A server must not wait for
@@ -72,7 +72,7 @@ export class LongSteps {
     notifyPeers();
   }
 
-  /** Withdraws the announcement a little later, when the heartbeats that were held back have left. */
+  /** Withdraws the announcement a little later, when the heartbeats that were delayed have left. */
   #onStepEnded(): void {
     const { clock, notifyPeers } = this.#options;
     this.#stepStartMs = null;

@@ -106,7 +106,7 @@ export class MachineDriver<Input, Output> {
     if (this.#isRunning || this.#isStopped) return;
     this.#isRunning = true;
     try {
-      this.#drain();
+      this.#processInputs();
     } catch (error) {
       this.stop();
       // Rethrow a ProtocolError as an internal error. The caller may be reading from a peer, and would otherwise blame
@@ -121,7 +121,7 @@ export class MachineDriver<Input, Output> {
     this.#scheduleIdleCallback();
   }
 
-  #drain(): void {
+  #processInputs(): void {
     for (let input = this.#next(); input !== undefined; input = this.#next()) this.#step(input);
   }
 

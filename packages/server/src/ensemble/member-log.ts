@@ -47,7 +47,7 @@ export class MemberLog {
   /** Size of the appended entries that still wait in memory: for a membership file, or for the log's next write. */
   get unflushedBytes(): number {
     const { membershipApplier, database } = this.#options;
-    return membershipApplier.heldBytes + database.storage.waitingBytes;
+    return membershipApplier.delayedBytes + database.storage.waitingBytes;
   }
 
   /** Size of the committed and the unflushed entries in memory. */

@@ -49,7 +49,7 @@ test("a leader whose disk hangs steps down after syncLimit, stays out of electio
 
 for (const [description, settings] of [
   ["while writes are committed", {}],
-  ["while it holds commits for that disk", { replicationMemoryLimit: 65_536 }],
+  ["while it throttles commits for that disk", { replicationMemoryLimit: 65_536 }],
 ] as const) {
   test(`a leader whose disk hangs hands over ${description}, and no write on a follower fails`, async () => {
     const ensemble = await Ensemble.start({ latencyMs: 1, settings });

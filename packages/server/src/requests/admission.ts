@@ -39,7 +39,7 @@ export interface AdmissionHost {
   readonly limits: RequestLimits;
   readonly stats: ServerStats;
   readonly writeGate: WriteGate;
-  /** Drains the connection in a later turn. */
+  /** Processes the connection's requests in a later turn. */
   postpone(connection: ClientConnection): void;
 }
 
@@ -53,7 +53,7 @@ export interface AdmissionHost {
  *   too many heavy bytes are in flight          capacity is reserved for its write, in FIFO order
  *   it has queued too much work (`Backlog`)     it has no pending request
  *   it authenticates too often                  `AuthThrottle` allows its packet
- *   it writes or syncs during a handover        the next term starts, or the handover is given up
+ *   it writes or syncs during a drain           the next term starts, or the leadership transfer is given up
  *   it writes or syncs at a closed `WriteGate`  the gate opens, or the next term starts
  *
  * A limit on the number of writes is not enough: a thousand one-megabyte writes exceed what a leader buffers for a
@@ -124,7 +124,7 @@ export class Admission {
 
   /**
    * Checks a request that cannot be answered at once. If it must wait, pauses the connection and returns true. The
-   * connection is drained again when the request may proceed.
+   * connection is processed again when the request may proceed.
    */
   delays(connection: ClientConnection, request: PendingRequest, route: Route, body: BorrowedReader): boolean {
     if (this.#hasCapacity(connection, request, route, body)) return false;
@@ -133,7 +133,7 @@ export class Admission {
   }
 
   #hasCapacity(connection: ClientConnection, request: PendingRequest, route: Route, body: BorrowedReader): boolean {
-    const { load, heldWrites } = connection.receiveBuffer;
+    const { load, writesAwaitingSync } = connection.receiveBuffer;
     if (route === "write" || request.type === OpCode.sync) {
       if (this.#stoppedWriters !== null) {
         this.#stoppedWriters.add(connection);
@@ -143,9 +143,9 @@ export class Admission {
       load.isBlocked = !this.backlog.admitsWrite(connection, request);
       return !load.isBlocked && this.#hasBytesFor(connection, request, body);
     }
-    // Auth packets wait for writes that are held behind a sync, because those writes must run with the identities that
+    // Auth packets wait for writes that await a sync, because those writes must run with the identities that
     // the client had when it sent them.
-    load.isBlocked = route === "read" ? !this.backlog.admitsRead(connection, request, body) : heldWrites > 0;
+    load.isBlocked = route === "read" ? !this.backlog.admitsRead(connection, request, body) : writesAwaitingSync > 0;
     if (load.isBlocked) return false;
     return (route !== "auth" && route !== "sasl") || this.#authThrottle.admits(connection, request.size);
   }
@@ -262,7 +262,7 @@ export class Admission {
   }
 
   /** Checks a connection between two requests. If it must wait, pauses it and returns true. See `next`. */
-  holdsBack(connection: ClientConnection): boolean {
+  pauseIfNeeded(connection: ClientConnection): boolean {
     if (connection.sendBuffer.needsBackpressure()) this.#waitingForDrain.add(connection);
     else if (this.#isFullFor(connection)) this.#queue.add(connection);
     else return false;
@@ -284,7 +284,7 @@ export class Admission {
     return this.#inProcess + this.#orphans > globalOutstandingLimit && connection.receiveBuffer.pending.length > 0;
   }
 
-  /** Whether the connection is held back because its client does not read its replies. */
+  /** Whether the connection is paused because its client does not read its replies. */
   waitsForClient(connection: ClientConnection): boolean {
     return this.#waitingForDrain.has(connection);
   }
@@ -305,7 +305,7 @@ export class Admission {
     for (const connection of waiting) {
       if (waiting === this.#queue && this.#isFullFor(connection)) return undefined;
       waiting.delete(connection);
-      if (this.holdsBack(connection)) continue;
+      if (this.pauseIfNeeded(connection)) continue;
       connection.receiveBuffer.readControl.clear(PauseReason.admission);
       return connection;
     }

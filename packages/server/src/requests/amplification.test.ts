@@ -241,7 +241,7 @@ test("small writes whose auth ACL entries expand to a megabyte count as large wr
   bed.disk.syncDelayMs = 10;
   for (const request of [create("/n"), sync("/"), ...times(20, () => expandingRequest)]) client.send(request);
   await bed.settle();
-  assert.equal(bed.server.connectionOf(client.session.sessionId)?.receiveBuffer.heldWrites, 3);
+  assert.equal(bed.server.connectionOf(client.session.sessionId)?.receiveBuffer.writesAwaitingSync, 3);
   await bed.clock.run(500);
   assert.equal(client.replies.filter(({ xid, err }) => xid > 0 && err === ErrorCode.OK).length, 22);
   await bed.stop();

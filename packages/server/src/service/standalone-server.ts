@@ -111,7 +111,7 @@ export class StandaloneServer extends BaseServer implements RunningServer {
     await this.#sessionSecret?.beginStandalone(this.#clusterId, firstId);
     const server = this.#beginService(database, auth, firstId);
     server.sessionCloser.closeOrphaned();
-    await database.storage.drained();
+    await database.storage.flushAll();
     this.#expiry = new SessionExpiry(server);
     this.#expiry.start();
     this.#reaper = new ContainerReaper(server);
@@ -200,7 +200,7 @@ export class StandaloneServer extends BaseServer implements RunningServer {
     this.#expiry?.stop();
     this.#reaper?.stop();
     await this.port.close(async () => {
-      await this.openDatabase?.storage.drained();
+      await this.openDatabase?.storage.flushAll();
       this.#server?.committer.flush();
     });
     await this.closeFiles({ finishesSnapshot: this.#hasServed });

@@ -18,7 +18,7 @@ import { testStateBuilder } from "./testing/test-state.ts";
 async function write(env: StorageTestEnvironment, server: ServerRun, first: number, last: number): Promise<void> {
   for (let zxid = first; zxid <= last; zxid++) {
     server.write(zxid);
-    if (zxid % 3 === 0) await env.settle(server.storage.drained());
+    if (zxid % 3 === 0) await env.settle(server.storage.flushAll());
   }
   await env.clock.run(10);
 }
@@ -131,7 +131,7 @@ const EPOCH = 2 ** 32;
 
 /** Simulates a SNAP sync: replaces the stored state with one at `zxid`. */
 async function replaceAt(env: StorageTestEnvironment, server: ServerRun, zxid: number): Promise<void> {
-  await env.settle(server.storage.drained());
+  await env.settle(server.storage.flushAll());
   server.state.lastZxid = zxid;
   await env.settle(server.storage.replace(server.state.source()));
 }
@@ -276,7 +276,7 @@ for (const source of ["written", "recovered", "rewritten after a truncation"]) {
     await env.settle(server.storage.takeSnapshot(server.state.source()));
     const fill = async (first: number, dataBytes: number) => {
       for (let zxid = first; zxid <= 30; zxid++) server.write(zxid, dataBytes);
-      await env.settle(server.storage.drained());
+      await env.settle(server.storage.flushAll());
     };
     await fill(1, 1_000_000);
     if (source === "recovered") {
@@ -329,7 +329,7 @@ test("a snapshot on a slow disk is abandoned without waiting, and another is due
   await env.clock.run(100);
   const startMs = env.clock.monotonicMs();
   server.storage.abandonSnapshot();
-  await env.settle(server.storage.drained());
+  await env.settle(server.storage.flushAll());
   assert.ok(env.clock.monotonicMs() - startMs < 100);
   assert.equal(server.storage.snapshotRunning, false);
   env.disk.perform = perform;

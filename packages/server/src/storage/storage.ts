@@ -239,9 +239,9 @@ export class Storage {
     this.#log.flush();
   }
 
-  /** Resolves once nothing is waiting to be written or synced, epochs included. */
-  async drained(): Promise<void> {
-    await this.#log.drained();
+  /** Flushes the log, and resolves once nothing is waiting to be written or synced, epochs included. */
+  async flushAll(): Promise<void> {
+    await this.#log.flushAll();
     await this.epochs.settled();
   }
 
@@ -411,7 +411,7 @@ export class Storage {
   truncate(zxid: Zxid): Promise<boolean> {
     return this.exclusively(async () => {
       await this.#stopSnapshots();
-      await this.#log.drained();
+      await this.#log.flushAll();
       if (!(await canTruncateTo(this.#options.disk, this.directories, zxid))) return false;
       await this.#log.close();
       await this.#truncateFiles({ zxid }).finally(() => this.#watermark.suspend());

@@ -52,7 +52,7 @@ test("appends in one event-loop turn share a write and a sync, and appends durin
   await clock.run(5);
   append(4);
   append(5, 6);
-  await settle(writer.drained());
+  await settle(writer.flushAll());
   assert.deepEqual(flushed, [3, 6]);
   assert.deepEqual(operations, [
     "open /log.1",
@@ -74,7 +74,7 @@ test("the next group is submitted to the disk before the previous one is reporte
   append(1);
   await clock.run(5);
   append(2);
-  await settle(writer.drained());
+  await settle(writer.flushAll());
   assert.equal(observed[0], "write /log.1");
 });
 
@@ -95,7 +95,7 @@ test("roll: the next entry starts a file named after it, even while the previous
   append(3);
   writer.roll();
   append(0x1f);
-  await settle(writer.drained());
+  await settle(writer.flushAll());
   assert.deepEqual(flushed, [2, 3, 31]);
   assert.deepEqual(await names(), ["log.1", "log.3", "log.1f"]);
   await assert.rejects(readBack(), /transactions 0x4 to 0x1e are missing/);
@@ -107,9 +107,9 @@ test("a file that exceeds the size limit is rolled, and pending entries go to th
   append(1);
   await clock.run(5);
   append(2);
-  await settle(writer.drained());
+  await settle(writer.flushAll());
   append(3);
-  await settle(writer.drained());
+  await settle(writer.flushAll());
   assert.deepEqual(await names(), ["log.1", "log.2", "log.3"]);
   assert.deepEqual(await readBack(), [1, 2, 3]);
 });
@@ -117,10 +117,10 @@ test("a file that exceeds the size limit is rolled, and pending entries go to th
 test("space is preallocated once the header is durable, and released on close", async () => {
   const { writer, append, operations, settle, disk } = makeWriter({ preAllocBytes: 8192 });
   append(1);
-  await settle(writer.drained());
+  await settle(writer.flushAll());
   assert.ok(!operations.includes("truncate /log.1"), "a crash could leave a file of only zeros");
   append(2);
-  await settle(writer.drained());
+  await settle(writer.flushAll());
   assert.deepEqual(operations.slice(-3), ["truncate /log.1", "write /log.1", "datasync /log.1"]);
   assert.equal((await settle(disk.stat("/log.1")))?.sizeBytes, 16 + 8192);
   await settle(writer.close());
@@ -158,7 +158,7 @@ for (const { name, options, groupEntries = 1, capacityBytes = Number.POSITIVE_IN
     for (let group = 0; group < 6; group++) {
       if (group === 3) writer.roll();
       append(...zxids.slice(group * groupEntries, (group + 1) * groupEntries));
-      await settle(writer.drained());
+      await settle(writer.flushAll());
     }
     assert.deepEqual(zerosPerWrite, [0, zeroedKib, 0, 0, zeroedKib, 0]);
     disk.open = open;
@@ -182,14 +182,14 @@ test("a sync slower than fsync.warningthresholdms logs a warning with the file a
   const { writer, append, warnings, settle, disk } = makeWriter({ fsyncWarningThresholdMs: 50 });
   disk.syncDelayMs = 60;
   append(1);
-  await settle(writer.drained());
+  await settle(writer.flushAll());
   assert.match(warnings.join(), /log\.1 took 60 ms/);
 });
 
 test("forceSync=no reports entries without syncing them", async () => {
   const { writer, append, flushed, operations, settle } = makeWriter({ forceSync: false });
   append(1);
-  await settle(writer.drained());
+  await settle(writer.flushAll());
   assert.deepEqual(flushed, [1]);
   assert.deepEqual(operations, ["open /log.1", "write /log.1"]);
 });
@@ -208,7 +208,7 @@ for (const [operation, code, advice] of [
     disk.fault = () => null;
     append(2, 3);
     await clock.run(10);
-    await settle(writer.drained());
+    await settle(writer.flushAll());
     await settle(writer.close());
     assert.deepEqual(flushed, []);
     assert.equal(errors.length, 1);

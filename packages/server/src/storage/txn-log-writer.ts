@@ -95,7 +95,8 @@ export class TxnLogWriter {
   readonly #spareBuffers: Writer[] = [];
   #flushing = false;
   #scheduled = false;
-  #failed = false;
+  /** True after `close` or an I/O error. The writer then ignores new entries, and reports no further error. */
+  #isStopped = false;
   #startsFile = true;
   #idleWaiters: (() => void)[] = [];
 
@@ -112,6 +113,7 @@ export class TxnLogWriter {
   #lastFlushed: Zxid = -1;
   #lastDurable: Zxid = -1;
   #latestTimeMs = 0;
+  /** True after an I/O error, even one that follows `close`. */
   #hasFailed = false;
   /** Without forceSync: the only file that may have unsynced records. */
   #unsyncedPath: string | null = null;
@@ -164,7 +166,7 @@ export class TxnLogWriter {
 
   /** Queues a copy of `entry` (in the format that readTxn reads) to be written and synced. */
   append(entry: Uint8Array, zxid: Zxid): void {
-    if (this.#failed) return;
+    if (this.#isStopped) return;
     invariant(zxid > this.#lastAppended, "the log grows in the order of zxids");
     let group = this.#waiting.at(-1);
     if (group === undefined || this.#startsFile || !fitsInGroup(group, entry)) {
@@ -205,7 +207,7 @@ export class TxnLogWriter {
   /** Starts writing pending entries now, without waiting for the end of the event-loop turn or for flushDelay. */
   flush(): void {
     this.#scheduled = false;
-    if (this.#flushing || this.#failed || this.#waiting.length === 0) return;
+    if (this.#flushing || this.#isStopped || this.#waiting.length === 0) return;
     this.#flushing = true;
     void this.#writeGroups();
   }
@@ -215,8 +217,8 @@ export class TxnLogWriter {
     this.#startsFile = true;
   }
 
-  /** Resolves once all appended entries are flushed or the writer has failed. */
-  drained(): Promise<void> {
+  /** Like `flush`, and resolves once all appended entries are flushed or the writer has failed. */
+  flushAll(): Promise<void> {
     this.flush();
     if (!this.#flushing) return Promise.resolve();
     return new Promise((resolve) => this.#idleWaiters.push(resolve));
@@ -224,10 +226,10 @@ export class TxnLogWriter {
 
   /** Flushes, releases preallocated space and closes the file. */
   async close(): Promise<void> {
-    await this.drained();
+    await this.flushAll();
     this.#retireFile();
     await this.#retiring;
-    this.#failed = true;
+    this.#isStopped = true;
   }
 
   /**
@@ -389,8 +391,8 @@ export class TxnLogWriter {
 
   #fail(error: unknown, operation: string): void {
     this.#hasFailed = true;
-    if (this.#failed) return;
-    this.#failed = true;
+    if (this.#isStopped) return;
+    this.#isStopped = true;
     this.#waiting.length = 0;
     this.#options.onError(storageErrorFrom(error, this.#file?.path ?? this.#options.directory, operation));
   }

@@ -234,7 +234,7 @@ test("in a reconnection storm, connections are accepted no faster than handshake
   const steps = slowSteps(t, 50);
   const sockets: Socket[] = [];
   let started = 0;
-  // All of this happens in one turn, as if deferred work were held back for the burst.
+  // All of this happens in one turn, as if deferred work were delayed for the burst.
   for (let count = 1; count <= 400; count++) {
     const socket = new Socket();
     sockets.push(socket);

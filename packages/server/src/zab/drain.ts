@@ -13,8 +13,8 @@ export interface DrainOptions {
 }
 
 /**
- * The first step of a handover. The members take no more writes, and the leader keeps committing until they have answered
- * those that they had taken. That keeps the clients whose requests the next term could not replay.
+ * The first step of a leadership transfer. The members take no more writes, and the leader keeps committing until they
+ * have answered those that they had taken. That keeps the clients whose requests the next term could not replay.
  *
  * Safety does not depend on it, and all writes wait meanwhile. So it waits only for voters, and only for half of its
  * timeout for one that does not answer a PING.
@@ -23,7 +23,7 @@ export class Drain {
   /** Whether the leader has answered the requests of its own clients. */
   isLeaderDrained = false;
   readonly #options: DrainOptions;
-  /** The links on which DRAIN is sent. */
+  /** The links on which DRAIN is sent. A learner that connects later never gets it, and so never responds. */
   readonly #asked: readonly Link[];
   #waitsForSilentVoters = true;
 

@@ -10,43 +10,43 @@ function learner(link: number, bytes: number, overrides: Partial<LearnerBacklog>
   return { link, bytes, isVoter: true, maySyncSilently: false, isSyncing: false, progressMs: NOW_MS, ...overrides };
 }
 
-for (const { title, learners, hasHeldCommit = true, holds, shed } of [
+for (const { title, learners, hasThrottledCommit = true, throttles, shed } of [
   {
     title: "a stalled learner within the limit stays connected",
     learners: [learner(1, 1000, STALLED)],
-    holds: false,
+    throttles: false,
     shed: [],
   },
-  { title: "writers wait for a learner that makes progress", learners: [learner(1, 1001)], holds: true, shed: [] },
+  { title: "writers wait for a learner that makes progress", learners: [learner(1, 1001)], throttles: true, shed: [] },
   {
     title: "a stalled learner over the limit is disconnected",
     learners: [learner(1, 1001, STALLED)],
-    holds: false,
+    throttles: false,
     shed: [1],
   },
   {
     title: "the limit applies to all learners together, and only the learner with the largest backlog is disconnected",
     learners: [learner(1, 500, STALLED), learner(2, 600, STALLED)],
-    holds: false,
+    throttles: false,
     shed: [2],
   },
   {
     title: "no learner is disconnected until a quorum has acknowledged a proposal",
     learners: [learner(1, 1001, STALLED)],
-    hasHeldCommit: false,
-    holds: true,
+    hasThrottledCommit: false,
+    throttles: true,
     shed: [],
   },
   {
     title: "an Apache learner may be silent while it stores its sync",
     learners: [learner(1, 1001, { ...STALLED, maySyncSilently: true })],
-    holds: true,
+    throttles: true,
     shed: [],
   },
 ]) {
   test(title, () => {
-    const decision = new FlowControl(OPTIONS).decide(learners, hasHeldCommit, NOW_MS);
-    assert.deepEqual([decision.holdsCommits, decision.shed.map(({ link }) => link)], [holds, shed]);
+    const decision = new FlowControl(OPTIONS).decide(learners, hasThrottledCommit, NOW_MS);
+    assert.deepEqual([decision.throttlesCommits, decision.shed.map(({ link }) => link)], [throttles, shed]);
   });
 }
 
@@ -84,14 +84,14 @@ for (const { earlier, isVoter, completes, waitMs } of [
 
 test("an observer that never catches up and keeps reconnecting blocks writers for only a tenth of the time", () => {
   const control = new FlowControl(OPTIONS);
-  const heldSeconds: number[] = [];
+  const throttledSeconds: number[] = [];
   let link = 1;
   for (let nowMs = 0; nowMs < 30_000; nowMs += 1000) {
     const observer = learner(link, 2000, { isVoter: false, progressMs: nowMs });
-    if (control.decide([observer], true, nowMs).holdsCommits) heldSeconds.push(nowMs / 1000);
+    if (control.decide([observer], true, nowMs).throttlesCommits) throttledSeconds.push(nowMs / 1000);
     else link++;
   }
-  assert.deepEqual(heldSeconds, [0, 11, 22]);
+  assert.deepEqual(throttledSeconds, [0, 11, 22]);
 });
 
 for (const { title, status, allowed } of [
@@ -110,10 +110,10 @@ for (const { title, status, allowed } of [
   test(title, () => {
     const control = new FlowControl(OPTIONS);
     const allowedAt = (nowMs: number): number => {
-      const isHeld = (bytes: number) =>
-        control.decide([learner(1, bytes, { progressMs: nowMs, ...status })], false, nowMs).holdsCommits;
+      const isThrottled = (bytes: number) =>
+        control.decide([learner(1, bytes, { progressMs: nowMs, ...status })], false, nowMs).throttlesCommits;
       let bytes = 600;
-      while (!isHeld(bytes)) bytes++;
+      while (!isThrottled(bytes)) bytes++;
       return bytes - 1;
     };
     assert.deepEqual([0, 1000, 2000].map(allowedAt), allowed);

@@ -1,9 +1,9 @@
 import type { LearnerStatus, Link } from "./link-io.ts";
 
-/** The rate at which a {@link HoldCredit} refills, in milliseconds per millisecond. */
+/** The rate at which a {@link ThrottleCredit} refills, in milliseconds per millisecond. */
 const CREDIT_REFILL = 0.1;
 
-/** The share of the backlog limit above which writes are throttled for a syncing learner. */
+/** The share of the backlog limit above which commits are throttled early for a syncing learner. */
 export const THROTTLE_THRESHOLD = 0.5;
 
 export interface FlowControlOptions {
@@ -29,73 +29,73 @@ export interface LearnerBacklog extends Omit<LearnerStatus, "isFollower"> {
 }
 
 export interface FlowDecision {
-  readonly holdsCommits: boolean;
+  readonly throttlesCommits: boolean;
   readonly shed: readonly { readonly link: Link; readonly reason: string }[];
 }
 
 /**
- * Applies backpressure when the learners' backlog exceeds the leader's memory limit. The leader holds commits, which
- * makes writers wait, while the learner with the largest backlog makes progress. Otherwise it disconnects (sheds) that
- * learner.
+ * Applies backpressure when the learners' backlog exceeds the leader's memory limit. While the learner with the largest
+ * backlog makes progress, the leader throttles commits: it commits nothing until the backlog has shrunk, so writers wait.
+ * Otherwise it disconnects (sheds) that learner.
  *
  * Disconnecting alone would repeat forever under load, because the next sync queues more than the previous connection
  * did. Waiting alone would let one stalled learner stop the ensemble.
  *
  * A syncing learner reads none of its backlog until it has stored the snapshot. Writes would fill the queue and then
- * stop for the rest of the sync, so they are throttled before the limit is reached.
+ * stop for the rest of the sync, so commits are throttled early, before the limit is reached.
  *
  * Invariant: a learner is shed only while a quorum without it has acknowledged a proposal.
  */
 export class FlowControl {
   readonly #options: FlowControlOptions;
   /** Voters have their own credit for syncs, so that a slow observer cannot keep a voter from rejoining. */
-  #voterSyncCredit: HoldCredit;
+  #voterSyncCredit: ThrottleCredit;
   /** The voter whose sync last used that credit. */
   #syncingVoter: Link | null = null;
   /** The credit for non-voting learners during their sync, and the one for those that lag afterwards. */
-  readonly #nonVoterSyncCredit: HoldCredit;
-  readonly #nonVoterCredit: HoldCredit;
-  /** The credit that pays for the current hold, if any does. */
-  #creditInUse: HoldCredit | null = null;
-  /** The learner for which writes are throttled, since when, and the total backlog at that time. */
-  #throttle: { readonly link: Link; readonly sinceMs: number; readonly bytes: number } | null = null;
+  readonly #nonVoterSyncCredit: ThrottleCredit;
+  readonly #nonVoterCredit: ThrottleCredit;
+  /** The credit that pays for the current throttling, if any does. */
+  #creditInUse: ThrottleCredit | null = null;
+  /** The learner for which commits are throttled early, since when, and the total backlog at that time. */
+  #earlyThrottle: { readonly link: Link; readonly sinceMs: number; readonly bytes: number } | null = null;
 
   constructor(options: FlowControlOptions) {
     this.#options = options;
-    this.#voterSyncCredit = new HoldCredit(options.syncThrottleLimitMs);
-    this.#nonVoterSyncCredit = new HoldCredit(options.syncThrottleLimitMs);
-    this.#nonVoterCredit = new HoldCredit(options.initLimit * options.tickTimeMs);
+    this.#voterSyncCredit = new ThrottleCredit(options.syncThrottleLimitMs);
+    this.#nonVoterSyncCredit = new ThrottleCredit(options.syncThrottleLimitMs);
+    this.#nonVoterCredit = new ThrottleCredit(options.initLimit * options.tickTimeMs);
   }
 
   /**
-   * Decides whether to hold commits, and which learners to disconnect.
+   * Decides whether to throttle commits, and which learners to disconnect.
    *
-   * @param hasHeldCommit whether a proposal has its quorum, and waits only because commits are held
+   * @param hasThrottledCommit whether a proposal has its quorum, and waits only because commits are throttled
    */
-  decide(learners: readonly LearnerBacklog[], hasHeldCommit: boolean, nowMs: number): FlowDecision {
+  decide(learners: readonly LearnerBacklog[], hasThrottledCommit: boolean, nowMs: number): FlowDecision {
     const { backlogBytes } = this.#options;
-    this.#creditInUse?.endHold(nowMs);
+    this.#creditInUse?.endThrottling(nowMs);
     this.#creditInUse = null;
     this.#restoreCreditAfterSync(learners);
     const shed: { link: Link; reason: string }[] = [];
     let totalBytes = learners.reduce((sum, { bytes }) => sum + bytes, 0);
     for (const learner of [...learners].sort((first, second) => second.bytes - first.bytes)) {
       if (totalBytes <= backlogBytes) {
-        const holdsCommits = totalBytes > this.#throttledBytes(learner, totalBytes, nowMs);
-        if (holdsCommits) this.#holdFor(learner, nowMs);
-        return { holdsCommits, shed };
+        const throttlesCommits = totalBytes > this.#allowedBytes(learner, totalBytes, nowMs);
+        if (throttlesCommits) this.#throttleFor(learner, nowMs);
+        return { throttlesCommits, shed };
       }
-      if (!hasHeldCommit) return { holdsCommits: true, shed };
+      if (!hasThrottledCommit) return { throttlesCommits: true, shed };
       const problem = this.#reasonToShed(learner, nowMs);
       if (problem === null) {
-        this.#holdFor(learner, nowMs);
-        return { holdsCommits: true, shed };
+        this.#throttleFor(learner, nowMs);
+        return { throttlesCommits: true, shed };
       }
       const reason = `${learner.bytes} bytes are queued for it, the limit for all learners is ${backlogBytes} (replicationMemoryLimit), and ${problem}`;
       shed.push({ link: learner.link, reason });
       totalBytes -= learner.bytes;
     }
-    return { holdsCommits: false, shed };
+    return { throttlesCommits: false, shed };
   }
 
   /**
@@ -105,24 +105,24 @@ export class FlowControl {
   #restoreCreditAfterSync(learners: readonly LearnerBacklog[]): void {
     if (!learners.some(({ link, isSyncing }) => link === this.#syncingVoter && !isSyncing)) return;
     this.#syncingVoter = null;
-    this.#voterSyncCredit = new HoldCredit(this.#options.syncThrottleLimitMs);
+    this.#voterSyncCredit = new ThrottleCredit(this.#options.syncThrottleLimitMs);
   }
 
   /**
-   * Returns the total backlog that is allowed now, given the learner with the largest one. While writes are throttled,
+   * Returns the total backlog that is allowed now, given the learner with the largest one. During early throttling,
    * the allowance approaches the limit without reaching it: the free space has shrunk to 1/2 after initLimit, to 1/3
    * after twice that time, and so on. The length of the sync therefore need not be known.
    */
-  #throttledBytes(learner: LearnerBacklog, totalBytes: number, nowMs: number): number {
+  #allowedBytes(learner: LearnerBacklog, totalBytes: number, nowMs: number): number {
     const { backlogBytes, initLimit, tickTimeMs } = this.#options;
     const isThrottled = learner.isSyncing && totalBytes > THROTTLE_THRESHOLD * backlogBytes;
     if (!isThrottled || this.#reasonToShed(learner, nowMs) !== null) {
-      this.#throttle = null;
+      this.#earlyThrottle = null;
       return backlogBytes;
     }
-    if (this.#throttle?.link !== learner.link)
-      this.#throttle = { link: learner.link, sinceMs: nowMs, bytes: totalBytes };
-    const { sinceMs, bytes } = this.#throttle;
+    if (this.#earlyThrottle?.link !== learner.link)
+      this.#earlyThrottle = { link: learner.link, sinceMs: nowMs, bytes: totalBytes };
+    const { sinceMs, bytes } = this.#earlyThrottle;
     return backlogBytes - (backlogBytes - bytes) / (1 + (nowMs - sinceMs) / (initLimit * tickTimeMs));
   }
 
@@ -140,24 +140,24 @@ export class FlowControl {
   }
 
   /** A synced voter needs no credit, because the leader disconnects it if it lags for syncLimit. */
-  #creditFor({ isSyncing, isVoter }: LearnerBacklog): HoldCredit | null {
+  #creditFor({ isSyncing, isVoter }: LearnerBacklog): ThrottleCredit | null {
     if (isSyncing) return isVoter ? this.#voterSyncCredit : this.#nonVoterSyncCredit;
     return isVoter ? null : this.#nonVoterCredit;
   }
 
-  #holdFor(learner: LearnerBacklog, nowMs: number): void {
+  #throttleFor(learner: LearnerBacklog, nowMs: number): void {
     this.#creditInUse = this.#creditFor(learner);
-    this.#creditInUse?.beginHold(nowMs);
+    this.#creditInUse?.beginThrottling(nowMs);
     if (this.#creditInUse === this.#voterSyncCredit) this.#syncingVoter = learner.link;
   }
 }
 
 /**
- * The time for which commits may still be held for a class of learners. It refills only while commits are not held for
- * them. All learners of the class share it: if each connection got new credit, a learner could stop all writes by
- * reconnecting.
+ * The time for which commits may still be throttled for a class of learners. It refills only while commits are not
+ * throttled for them. All learners of the class share it: if each connection got new credit, a learner could stop all
+ * writes by reconnecting.
  */
-class HoldCredit {
+class ThrottleCredit {
   readonly #fullMs: number;
   /** The credit at the time `#atMs`. Before that time, there is none. */
   #leftMs: number;
@@ -172,16 +172,16 @@ class HoldCredit {
     return nowMs < this.#atMs ? 0 : Math.min(this.#fullMs, this.#leftMs + (nowMs - this.#atMs) * CREDIT_REFILL);
   }
 
-  beginHold(nowMs: number): void {
+  beginThrottling(nowMs: number): void {
     this.#leftMs = this.leftMs(nowMs);
     this.#atMs = nowMs;
   }
 
   /**
-   * Deducts the time since `beginHold`. Exhausted credit is restored all at once after the refill time, because a sync
+   * Deducts the time since `beginThrottling`. Exhausted credit is restored all at once after the refill time, because a sync
    * needs one long wait and gains nothing from many short ones.
    */
-  endHold(nowMs: number): void {
+  endThrottling(nowMs: number): void {
     this.#leftMs -= nowMs - this.#atMs;
     this.#atMs = nowMs;
     if (this.#leftMs > 0) return;

@@ -21,9 +21,9 @@ export interface LeaderOptions extends LinkOptions {
   readonly identity?: LeaderIdentity;
   /** The setting `maxEpochJump`. */
   readonly maxEpochJump?: number;
-  /** Returns how long the members may take to answer their requests before a handover. Default: 0, for no drain. */
+  /** Returns the longest time for the drain of a leadership transfer. Default: 0, for no drain. */
   readonly drainTimeoutMs?: () => number;
-  /** The `timeoutMs` of a handover that the leader begins because its disk has stalled. Default: 0, for none. */
+  /** The `timeoutMs` of the leadership transfer after a stall of the disk. Default: 0, for none. */
   readonly transferTimeoutMs?: number;
   /** The zxid counter before the first proposal. Tests set it to reach the counter's limit. Default 0. */
   readonly initialCounter?: number;
@@ -49,10 +49,10 @@ export type LeaderInput =
    */
   | { readonly type: "applied"; readonly zxid: Zxid }
   /**
-   * Backpressure: while commits are held, the leader commits nothing, so writers block at their servers' request
+   * Backpressure: while commits are throttled, the leader commits nothing, so writers block at their servers' request
    * limits.
    */
-  | { readonly type: "holdCommits"; readonly isHeld: boolean }
+  | { readonly type: "throttleCommits"; readonly isThrottled: boolean }
   /**
    * The server is shutting down. The leader drains, stops proposing, names a successor if it finds one within `timeoutMs`
    * (half as long again after a slow drain), and steps down. It waits at most another `timeoutMs` for the followers to leave.
@@ -82,7 +82,7 @@ export type LeaderOutput =
   | { readonly type: "commit"; readonly zxid: Zxid; readonly entry: Uint8Array }
   /** A quorum has acknowledged NEWLEADER: serve clients, and propose from zxid (epoch, 1). */
   | { readonly type: "activate"; readonly epoch: number }
-  /** A handover begins. Take no writes for `forMs`, and report `drained` once all requests of clients are answered. */
+  /** A leadership transfer begins. Take no writes for `forMs`, and report `drained` once all requests are answered. */
   | { readonly type: "drain"; readonly forMs: number }
   /** Response to `confirm`. */
   | { readonly type: "confirmed"; readonly id: number }

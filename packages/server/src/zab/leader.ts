@@ -18,15 +18,15 @@ import { isSuccessor, type LogEntry } from "./committed-log.ts";
 import { Discovery } from "./discovery.ts";
 import { Drain } from "./drain.ts";
 import type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
-import { LeadershipTransfer } from "./leadership-transfer.ts";
 import { LinkPhase } from "./learner-link.ts";
 import { type ConnectedLearners, LearnerLinks } from "./learner-links.ts";
 import { OwnLog } from "./own-log.ts";
 import { type PendingSync, PendingSyncs } from "./pending-syncs.ts";
 import { Proposals } from "./proposals.ts";
 import { quorumVerifier } from "./quorum-verifier.ts";
+import { ReconfigSuccessor } from "./reconfig-successor.ts";
 import type { RequestedMembership } from "./reconfiguration.ts";
-import { Succession } from "./succession.ts";
+import { SuccessorSearch } from "./successor-search.ts";
 import type { LearnerProgress } from "./term-watch.ts";
 
 const LeaderPhase = { discovery: 0, epochAcks: 1, newLeaderAcks: 2, active: 3, leaving: 4, ended: 5 } as const;
@@ -44,8 +44,8 @@ const RECONFIGURED = "a reconfiguration transfers leadership to another server";
 const DISK_STALLED =
   "this server's disk has completed no write to the log for syncLimit ticks, and a quorum can continue without it";
 
-/** A change of the leader that keeps the membership: first a {@link Drain}, then a {@link LeadershipTransfer}. */
-interface Handover {
+/** A planned change of the leader that keeps the membership. See {@link Leader} for its steps. */
+interface LeadershipTransfer {
   readonly reason: typeof SHUTTING_DOWN | typeof RECONFIGURED | typeof DISK_STALLED;
   /** The successor that a reconfig has named; undefined if the next term must do without this server. */
   readonly named: number | undefined;
@@ -66,9 +66,16 @@ interface Handover {
  *   broadcast:        PROPOSAL ─► ACK from a quorum ─► COMMIT, in zxid order
  *
  * The quorum that acknowledges NEWLEADER commits the leader's entire initial history. A leader that loses its quorum
- * steps down, and the instance is never reused. A leader that a reconfiguration replaces first waits for its followers
- * to disconnect. LearnerLinks handles the exchange with each learner. A follower may commit a proposal before the leader
- * does; see EarlyCommits.
+ * steps down, and the instance is never reused. LearnerLinks handles the exchange with each learner. A follower may
+ * commit a proposal before the leader does; see EarlyCommits.
+ *
+ * A leader can name a successor in two ways, and so spare the ensemble an election:
+ *
+ *   leadership transfer:  {@link Drain} ─► {@link SuccessorSearch} ─► HANDOVER ─► leaving ─► step down
+ *   membership change:    {@link ReconfigSuccessor} ─► COMMITANDACTIVATE ─► leaving ─► step down
+ *
+ * A shutdown, a stalled disk, or a reconfig that only names the next leader starts a leadership transfer. In the
+ * `leaving` phase, the leader commits nothing and waits for its followers to disconnect.
  *
  * @see Apache's Leader
  */
@@ -82,14 +89,14 @@ export class Leader {
   readonly #syncs: PendingSyncs;
   /** The `checkQuorum` inputs. Each is like a sync that waits for no proposal, so it must not wait behind the syncs. */
   readonly #quorumChecks: PendingSyncs;
-  readonly #succession: Succession;
+  readonly #reconfigSuccessor: ReconfigSuccessor;
   readonly #ownLog: OwnLog;
   #phase: LeaderPhase = LeaderPhase.discovery;
   #epoch = 0;
   #acceptedStored = false;
   #currentStored = false;
   #yieldingToEpoch = 0;
-  #holdsCommits = false;
+  #throttlesCommits = false;
   /** The zxid of the last membership change that this leader committed; -1 if there was none. */
   #lastChange: Zxid = -1;
   /**
@@ -99,9 +106,9 @@ export class Leader {
   #reconnectingUntilMs = 0;
   /** The designated next leader, if any. Used only in the `leaving` phase. */
   #successor: number | undefined;
-  #handover: Handover | null = null;
-  /** Set after the drain of a handover. The leader then commits its outstanding proposals, but makes no new ones. */
   #transfer: LeadershipTransfer | null = null;
+  /** Set after the drain of a transfer. The leader then commits its outstanding proposals, but makes no new ones. */
+  #successorSearch: SuccessorSearch | null = null;
   /** The `confirm` input that waits for a quorum to answer a PING round, if any. */
   #confirmation: { readonly id: number; readonly round: number } | null = null;
   /** Whether a follower has timed out since the last check of the quorum. */
@@ -134,7 +141,7 @@ export class Leader {
     this.#links = new LearnerLinks(options, this.#proposals, this.#admission);
     this.#syncs = new PendingSyncs(this.#links.pings);
     this.#quorumChecks = new PendingSyncs(this.#links.pings);
-    this.#succession = new Succession(options, this.#links, this.#proposals);
+    this.#reconfigSuccessor = new ReconfigSuccessor(options, this.#links, this.#proposals);
     this.#ownLog = new OwnLog(options.syncLimit * options.tickTimeMs);
     committedLog.keepAfter = lastZxid;
     // Do not count as alone for the oracle yet, because the other voter may have elected this leader and be about to
@@ -179,17 +186,17 @@ export class Leader {
     };
   }
 
-  /** Whether the leader is handing over to another server and has stopped committing. */
+  /** Whether the leader has stopped committing, and waits for its followers to leave for the next leader. */
   get isLeaving(): boolean {
     return this.#phase === LeaderPhase.leaving;
   }
 
-  /** Whether a handover has begun, during which the membership must not change. */
-  get isHandingOver(): boolean {
-    return this.#handover !== null;
+  /** Whether a leadership transfer has begun, during which the membership must not change. */
+  get isTransferring(): boolean {
+    return this.#transfer !== null;
   }
 
-  /** The designated next leader; undefined until the handover begins, and if there is none. */
+  /** The designated next leader; undefined until the leader is leaving, and if there is none. */
   get successor(): number | undefined {
     return this.#successor;
   }
@@ -207,9 +214,11 @@ export class Leader {
     return this.#proposals.bytes;
   }
 
-  /** Whether a quorum has acknowledged a proposal that waits only because commits are held. */
-  get hasHeldCommit(): boolean {
-    return this.#holdsCommits && this.#proposals.length > 0 && this.#proposals.isAcknowledged(this.#proposals.first);
+  /** Whether a quorum has acknowledged a proposal that waits only because commits are throttled. */
+  get hasThrottledCommit(): boolean {
+    return (
+      this.#throttlesCommits && this.#proposals.length > 0 && this.#proposals.isAcknowledged(this.#proposals.first)
+    );
   }
 
   /**
@@ -244,11 +253,14 @@ export class Leader {
 
   /** When the next `tick` is due. */
   get deadlineMs(): number {
-    const successionMs = this.isActive && !this.#holdsCommits ? this.#succession.deadlineMs : Number.POSITIVE_INFINITY;
-    const handoverStep = this.isActive ? (this.#transfer ?? this.#handover?.drain) : undefined;
-    const transferMs = handoverStep?.deadlineMs ?? Number.POSITIVE_INFINITY;
+    // Only a commit clears the deadline of a reconfig. While commits are throttled, it would stay in the past, and the
+    // timer would fire continuously.
+    const reconfigMs =
+      this.isActive && !this.#throttlesCommits ? this.#reconfigSuccessor.deadlineMs : Number.POSITIVE_INFINITY;
+    const transferStep = this.isActive ? (this.#successorSearch ?? this.#transfer?.drain) : undefined;
+    const transferMs = transferStep?.deadlineMs ?? Number.POSITIVE_INFINITY;
     const joinerMs = this.isActive ? this.#links.earlyCommits.deadlineMs : Number.POSITIVE_INFINITY;
-    return Math.min(this.#phaseDeadlineMs, this.#nextHalfTickMs, successionMs, transferMs, joinerMs);
+    return Math.min(this.#phaseDeadlineMs, this.#nextHalfTickMs, reconfigMs, transferMs, joinerMs);
   }
 
   step(input: LeaderInput, nowMs: number): LeaderOutput[] {
@@ -259,7 +271,7 @@ export class Leader {
     this.#handle(input);
     // "busy" arrives in the middle of a transaction, so it must not end the term.
     if (input.type === "busy") return this.#outputs;
-    if (this.#handover !== null && this.isActive) this.#continueHandover(this.#handover);
+    if (this.#transfer !== null && this.isActive) this.#continueTransfer(this.#transfer);
     if (this.#confirmation !== null && this.isActive) this.#continueConfirmation(this.#confirmation);
     return this.#outputs;
   }
@@ -278,8 +290,9 @@ export class Leader {
         return;
       case "disconnected":
         links.disconnected(input.link);
+        // The commit of a reconfig may have been waiting for this follower, as the named successor.
         this.#commit();
-        return this.#finishHandoverIfDone();
+        return this.#finishLeavingIfDone();
       case "acceptedEpochStored":
         if (input.epoch > this.#epoch) {
           return this.#stepDown(
@@ -292,7 +305,7 @@ export class Leader {
         this.#currentStored = true;
         return this.#advance();
       case "propose":
-        if (input.successor !== undefined) this.#succession.setNamedLeader(input.successor);
+        if (input.successor !== undefined) this.#reconfigSuccessor.setNamedLeader(input.successor);
         for (const proposal of input.proposals) this.#propose(proposal);
         return;
       case "flushed":
@@ -301,10 +314,12 @@ export class Leader {
         invariant(input.zxid <= this.lastCommitted, "a leader applies only what is committed");
         this.#options.committedLog.keepAfter = input.zxid;
         return;
-      case "holdCommits":
-        this.#holdsCommits = input.isHeld;
+      case "throttleCommits":
+        this.#throttlesCommits = input.isThrottled;
         return this.#commit();
       case "sync":
+        // Waiting only for what the leader has committed would miss a write that a follower has committed early, and
+        // has already acknowledged to its client.
         return this.#sync(this.#syncs, { zxid: this.#lastProposed, link: input.link, id: input.id });
       case "checkQuorum":
         return this.#sync(this.#quorumChecks, { zxid: -1, link: null, id: 0 });
@@ -315,7 +330,7 @@ export class Leader {
         this.#confirmation = { id: input.id, round: links.pings.round };
         return;
       case "drained":
-        if (this.#handover?.drain) this.#handover.drain.isLeaderDrained = true;
+        if (this.#transfer?.drain) this.#transfer.drain.isLeaderDrained = true;
         return;
       case "busy":
         return links.ping(this.#lastProposed);
@@ -352,7 +367,8 @@ export class Leader {
 
   /**
    * A voter that has accepted a later epoch cannot join during this term. The leader therefore accepts that epoch too
-   * and steps down, so that the next leader chooses a higher one.
+   * and steps down, so that the next leader chooses a higher one. Without that epoch on its disk, a quorum that lacks
+   * the voter could choose another epoch that is too low for it.
    */
   #yieldToHigherEpoch(): void {
     const { higherEpoch } = this.#links;
@@ -372,25 +388,37 @@ export class Leader {
       this.#lastProposed = makeZxid(this.#epoch, this.#options.initialCounter ?? 0);
       this.#outputs.push({ type: "storeAcceptedEpoch", epoch: this.#epoch });
     }
+    // The epoch is announced only once it is durable. Otherwise this server could restart and propose the same epoch
+    // again, and one zxid could then name two different transactions.
     if (this.#phase === LeaderPhase.discovery && this.#acceptedStored) {
       this.#enter(LeaderPhase.epochAcks);
       this.#links.announceEpoch(this.#epoch);
     }
+    // Votes are compared by currentEpoch first, so it is raised only after a quorum has shown that none of its
+    // histories is more recent. Otherwise a server that lacks committed transactions could win the next election with
+    // it.
     if (this.#phase === LeaderPhase.epochAcks && this.#discovery.acknowledged) {
       this.#enter(LeaderPhase.newLeaderAcks);
       if (this.#options.membership.beginEpoch(makeZxid(this.#epoch, 0))) this.#reportMembershipChange();
       this.#outputs.push({ type: "storeCurrentEpoch", epoch: this.#epoch });
     }
+    // The leader counts itself in the quorum for NEWLEADER, so its currentEpoch must be durable, like a follower's.
+    // With the old one, it could restart and be outvoted by a history that lacks what this quorum commits.
     if (this.#phase === LeaderPhase.newLeaderAcks && this.#currentStored) {
       const links = this.#links;
       links.syncAll();
       const { id: ownId, membership } = this.#options;
+      // The initial history may end in transactions that only this server has logged. If it served before a quorum had
+      // them, a client could read a write that the next leader discards (ZOOKEEPER-3911).
       if (membership.hasQuorum((id) => id === ownId || links.isSynced(id))) this.#activate();
     }
   }
 
   #activate(): void {
     const { id, membership, committedLog } = this.#options;
+    // The initial history may contain a reconfig that removes, demotes or moves this server. The leader then completes
+    // it without serving clients, and UPTODATE tells the learners that it is committed. The check comes first, because
+    // it compares this server's entries in the old and the new membership.
     const staysLeader = membership.keepsLeader(id) || !membership.mayChange;
     if (membership.established({ epoch: this.#epoch, delivered: committedLog.last })) this.#reportMembershipChange();
     this.#enter(LeaderPhase.active);
@@ -402,6 +430,8 @@ export class Leader {
   }
 
   #reportMembershipChange(): void {
+    // The membership has changed in place, so the earlier outputs of this step are also performed under the new one.
+    // They may wait for its files or end the term, so the driver must learn of the change first.
     this.#outputs.unshift({ type: "membershipChanged" });
   }
 
@@ -413,7 +443,9 @@ export class Leader {
   }
 
   #propose(proposal: LogEntry): void {
-    if (this.#phase >= LeaderPhase.leaving || this.#transfer !== null) return;
+    // A successor needs the whole log, and under load a follower might never catch up with it. A dropped proposal is in
+    // no log, so its write is replayed in the next term, or its client loses the connection.
+    if (this.#phase >= LeaderPhase.leaving || this.#successorSearch !== null) return;
     const { zxid, entry } = proposal;
     if (this.#phase !== LeaderPhase.active || zxid !== this.nextZxid) {
       unreachable(`an active leader proposes consecutive zxids: expected ${this.nextZxid}, got ${zxid}`);
@@ -424,6 +456,8 @@ export class Leader {
     this.#outputs.push({ type: "append", zxid, entry });
     this.#links.feed.propose(zxid, entry);
     const { proposed } = this.#options.membership;
+    // The new membership's quorum may need an observer that it promotes. An observer gets only committed transactions,
+    // so the reconfig would wait forever for its ACK.
     if (proposed?.version === zxid) this.#links.promoteObservers(proposed.voters);
     // The counter would overflow into the epoch bits. A new leader starts a new epoch with counter 1.
     if (zxidCounter(zxid) === MAX_COUNTER)
@@ -432,10 +466,13 @@ export class Leader {
 
   #flushed(zxid: Zxid): void {
     invariant(zxid <= this.#lastProposed, "a leader logs only what it has proposed");
+    // The leader's own ACK counts only now. If it counted at the append, a power failure could leave a committed
+    // transaction on less than a quorum.
     this.#proposals.ack(this.#options.id, zxid);
     this.#ownLog.flushed(zxid, this.#nowMs);
     this.#commit();
-    if (!this.isActive || this.#holdsCommits || zxid < this.#proposals.first) return;
+    // DURABLE lets followers commit and admit more writes, which would defeat the throttling.
+    if (!this.isActive || this.#throttlesCommits || zxid < this.#proposals.first) return;
     this.#links.earlyCommits.announce(zxid, this.#links.feed.followers);
   }
 
@@ -451,12 +488,15 @@ export class Leader {
   #commitAcknowledged(): void {
     const { committedLog, membership } = this.#options;
     while (this.#phase === LeaderPhase.active) {
-      const waits = this.#succession.shouldDelayCommit(this.#nowMs) || this.#holdsCommits;
+      const waits = this.#reconfigSuccessor.shouldDelayCommit(this.#nowMs) || this.#throttlesCommits;
       const next = waits ? undefined : this.#proposals.nextCommitted();
       if (next === undefined) return this.#completeSyncs(this.#proposals.first);
       const { zxid, entry } = next;
       const isNext = isSuccessor(zxid, committedLog.last) || this.#options.initialCounter !== undefined;
       invariant(isNext, "a leader commits without gaps");
+      // Syncs that arrived before this proposal are answered before its commit, because an Apache learner matches SYNC
+      // and COMMIT only with its oldest forwarded request. They need no PING: a quorum has acknowledged a proposal that
+      // was sent after they arrived, so this server still led then.
       this.#answerSyncs(zxid, true);
       committedLog.add(zxid, entry);
       if (membership.proposed?.version === zxid) this.#commitMembership(next);
@@ -468,19 +508,22 @@ export class Leader {
 
   /**
    * Commits a reconfiguration. From now on a quorum of the new membership is enough. If the leader changes, its
-   * successor decides the outstanding proposals. A change that only names the next leader begins a handover instead.
+   * successor decides the outstanding proposals. A change that only names the next leader begins a leadership transfer
+   * instead, if a drain is possible.
    */
   #commitMembership({ zxid, entry }: LogEntry): void {
     const { id, membership, tickTimeMs } = this.#options;
-    const canHandOver = this.#succession.isLeaderOnlyChange && this.#drainTimeoutMs > 0;
-    const successor = this.#succession.choose(zxid, this.#nowMs);
+    const canTransfer = this.#reconfigSuccessor.isLeaderOnlyChange && this.#drainTimeoutMs > 0;
+    const successor = this.#reconfigSuccessor.choose(zxid, this.#nowMs);
     this.#lastChange = zxid;
     this.#reconnectingUntilMs = this.#nowMs + tickTimeMs;
     membership.commit(zxid);
     this.#reportMembershipChange();
-    this.#links.feed.commitMembership(zxid, entry, canHandOver ? id : (successor ?? id));
+    // A learner ends its term as soon as this packet names another leader. A transfer must drain first, so the packet
+    // names this leader, and HANDOVER names the successor later.
+    this.#links.feed.commitMembership(zxid, entry, canTransfer ? id : (successor ?? id));
     if (successor === null) return;
-    if (canHandOver) this.#beginHandover({ reason: RECONFIGURED, named: successor, timeoutMs: tickTimeMs });
+    if (canTransfer) this.#beginTransfer({ reason: RECONFIGURED, named: successor, timeoutMs: tickTimeMs });
     else this.#leave(successor);
   }
 
@@ -488,87 +531,96 @@ export class Leader {
     return this.#options.drainTimeoutMs?.() ?? 0;
   }
 
-  /** Starts a handover, or takes over the one that a reconfig has started. */
+  /** Starts a leadership transfer, or takes over the one that a reconfig has started. */
   #shutDown(timeoutMs: number): void {
     if (!this.isActive) return this.#stepDown(SHUTTING_DOWN);
     const plan = { reason: SHUTTING_DOWN, named: undefined, timeoutMs } as const;
-    if (this.#handover === null) return this.#beginHandover(plan);
-    this.#handover = { ...this.#handover, ...plan };
-    if (this.#transfer !== null) this.#transfer = this.#beginTransfer(this.#handover);
+    if (this.#transfer === null) return this.#beginTransfer(plan);
+    this.#transfer = { ...this.#transfer, ...plan };
+    // The search for a named successor counts this server towards the next quorum, which it will now not join.
+    if (this.#successorSearch !== null) this.#successorSearch = this.#beginSuccessorSearch(this.#transfer);
   }
 
-  /** Starts a handover, unless one is in progress. */
-  #beginHandover({ reason, named, timeoutMs }: Pick<Handover, "reason" | "named" | "timeoutMs">): void {
-    if (this.#handover !== null) return;
+  /** Starts a leadership transfer, unless one is in progress. */
+  #beginTransfer({ reason, named, timeoutMs }: Pick<LeadershipTransfer, "reason" | "named" | "timeoutMs">): void {
+    if (this.#transfer !== null) return;
     const links = this.#links;
     const drainMs = this.#drainTimeoutMs;
     const { membership } = this.#options;
     const startMs = this.#nowMs;
+    // A follower that has just failed still counts as responsive for a tick. Only an answer to a new PING shows that
+    // the successor and its quorum are alive.
     links.ping(this.#lastProposed);
     const { round } = links.pings;
     const drain = drainMs === 0 ? null : new Drain({ membership, links, round, startMs, timeoutMs: drainMs });
-    this.#handover = { reason, named, timeoutMs, startMs, round, drain };
+    this.#transfer = { reason, named, timeoutMs, startMs, round, drain };
     if (drain === null) return;
+    // The members take no writes for as long as the drain, the search and the `leaving` phase can last together. The
+    // limit lets them resume if the transfer never completes.
     const forMs = drainMs + 2 * timeoutMs;
     const packet = quorumPacket(QuorumPacketType.DRAIN, -1, encode(int, forMs));
     for (const link of links.activeWith(Capability.heldConnections)) links.send(link, packet);
     this.#outputs.push({ type: "drain", forMs });
   }
 
-  #beginTransfer({ named, timeoutMs, startMs, round }: Handover): LeadershipTransfer {
+  #beginSuccessorSearch({ named, timeoutMs, startMs, round }: LeadershipTransfer): SuccessorSearch {
     const { id, membership } = this.#options;
     // The drain counts towards the timeout, but leaves at least half of it to commit the last proposals.
     const deadlineMs = Math.max(startMs + timeoutMs, this.#nowMs + timeoutMs / 2);
     const parts = { id, membership, links: this.#links, proposals: this.#proposals };
-    return new LeadershipTransfer({ ...parts, round, deadlineMs, named });
+    return new SuccessorSearch({ ...parts, round, deadlineMs, named });
   }
 
-  /** Ends the term after a handover or a change of the leader by a reconfig, with or without a successor. */
-  #endHandover(): void {
-    const reason = this.#handover?.reason ?? RECONFIGURED;
+  /** Ends the term after a leadership transfer or a membership change, with or without a successor. */
+  #stepDownAsPlanned(): void {
+    const reason = this.#transfer?.reason ?? RECONFIGURED;
     // A server with a stalled disk can serve no held connection, and its successor may be gone when the disk responds.
     if (reason === DISK_STALLED) return this.#stepDown(reason, { hasTimedOut: true });
     this.#stepDown(reason, this.#successor === undefined ? {} : { successor: this.#successor });
   }
 
-  #continueHandover(handover: Handover): void {
-    if (this.#transfer === null && handover.drain?.isOver(this.#nowMs) === false) return;
-    this.#transfer ??= this.#beginTransfer(handover);
-    const successor = this.#transfer.decide(this.#nowMs);
+  #continueTransfer(transfer: LeadershipTransfer): void {
+    if (this.#successorSearch === null && transfer.drain?.isOver(this.#nowMs) === false) return;
+    this.#successorSearch ??= this.#beginSuccessorSearch(transfer);
+    const successor = this.#successorSearch.decide(this.#nowMs);
     if (successor === "wait") return;
-    if (successor === "election") return this.#endHandover();
+    if (successor === "election") return this.#stepDownAsPlanned();
     const packet = quorumPacket(QuorumPacketType.HANDOVER, -1, encode(number, successor));
     for (const link of this.#links.activeWith(Capability.leadershipTransfer)) this.#links.send(link, packet);
     this.#leave(successor);
   }
 
   /**
-   * Stops committing and starts the handover. Connections stay open so that the followers can receive
-   * COMMITANDACTIVATE or HANDOVER.
+   * Stops committing, and waits for the followers to disconnect. If the leader closed the connections now, a follower
+   * could miss COMMITANDACTIVATE or HANDOVER, and would start an election instead of joining the successor.
    */
   #leave(successor?: number): void {
     this.#phase = LeaderPhase.leaving;
     this.#successor = successor;
-    this.#phaseDeadlineMs = this.#nowMs + (this.#handover?.timeoutMs ?? this.#options.tickTimeMs);
-    this.#finishHandoverIfDone();
+    this.#phaseDeadlineMs = this.#nowMs + (this.#transfer?.timeoutMs ?? this.#options.tickTimeMs);
+    this.#finishLeavingIfDone();
   }
 
   /**
-   * Ends the handover early once every follower that acknowledged the reconfiguration has disconnected. The leader does
-   * not wait for the other followers, because the successor may need this server for its quorum.
+   * Ends the `leaving` phase early once every follower that took part in the transfer, or acknowledged the
+   * reconfiguration, has disconnected. The leader does not wait for the other followers, because the successor may need
+   * this server for its quorum.
    */
-  #finishHandoverIfDone(): void {
+  #finishLeavingIfDone(): void {
     if (this.#phase !== LeaderPhase.leaving) return;
     const { followers } = this.#links.feed;
     const isLeaving = (serverId: number): boolean =>
-      this.#transfer?.isParticipating(serverId) ?? this.#proposals.ackedBy(serverId) >= this.#lastChange;
+      this.#successorSearch?.isParticipating(serverId) ?? this.#proposals.ackedBy(serverId) >= this.#lastChange;
     if (followers.some(({ serverId }) => isLeaving(serverId))) return;
     this.#phaseDeadlineMs = this.#nowMs;
   }
 
   #sync(queue: PendingSyncs, sync: Omit<PendingSync, "round">): void {
-    if (this.#phase === LeaderPhase.leaving || this.#transfer !== null) return;
-    // This leader may have been deposed without knowing it, so a quorum must confirm it before it answers.
+    // The leader now drops proposals. A response could overtake an earlier write of that learner that was dropped, and
+    // an Apache learner would match it with that write.
+    if (this.#phase === LeaderPhase.leaving || this.#successorSearch !== null) return;
+    // This leader may have been deposed without knowing it, and would then let the client miss its successor's writes.
+    // So a quorum must answer a PING first. A round in flight is not enough: its answers may predate the request.
     queue.push({ ...sync, round: this.#links.pings.round + 1 });
     this.#completeSyncs(this.#proposals.first);
   }
@@ -590,6 +642,7 @@ export class Leader {
     for (;;) {
       const sync = this.#syncs.next(outstanding, isAcknowledged);
       if (sync === undefined) return;
+      // If SYNC overtook a batched COMMIT, the client's next read would miss that transaction.
       this.#links.feed.flushCommits();
       if (sync.link === null) this.#outputs.push({ type: "synced", id: sync.id });
       else this.#links.send(sync.link, quorumPacket(QuorumPacketType.SYNC, 0));
@@ -597,13 +650,15 @@ export class Leader {
   }
 
   #tick(): void {
-    if (this.#phase === LeaderPhase.leaving && this.#nowMs >= this.#phaseDeadlineMs) return this.#endHandover();
+    if (this.#phase === LeaderPhase.leaving && this.#nowMs >= this.#phaseDeadlineMs) return this.#stepDownAsPlanned();
     if (this.#nowMs >= this.#phaseDeadlineMs && !this.#extendSyncPhase()) {
       return this.#stepDown(
         `timed out after initLimit (${this.#options.initLimit} ticks) waiting for ${waitingFor[this.#phase]}`,
       );
     }
-    if (this.#nowMs >= this.#succession.deadlineMs) this.#commit();
+    if (this.#nowMs >= this.#reconfigSuccessor.deadlineMs) this.#commit();
+    // A sync ends at this leader's last commit, so it would truncate a write that the joiner has committed early and
+    // acknowledged to its client. The next leader commits that write as part of its initial history.
     const joiner = this.#links.earlyCommits.overdueJoiner;
     if (joiner !== undefined) {
       return this.#stepDown(
@@ -620,7 +675,7 @@ export class Leader {
     if (this.isActive && this.#ownLog.shouldStepDown(this.#nowMs, (zxid) => this.#haveOthersLogged(zxid))) {
       const timeoutMs = this.#options.transferTimeoutMs ?? 0;
       if (timeoutMs === 0) return this.#stepDown(DISK_STALLED, { hasTimedOut: true });
-      this.#beginHandover({ reason: DISK_STALLED, named: undefined, timeoutMs });
+      this.#beginTransfer({ reason: DISK_STALLED, named: undefined, timeoutMs });
     }
     if (this.#halfTicks % 2 !== 0 || this.#phase !== LeaderPhase.active) return;
     if (this.#nowMs < this.#reconnectingUntilMs) return;
@@ -628,6 +683,7 @@ export class Leader {
     this.#hasFollowerTimedOut = false;
   }
 
+  /** A leader without a quorum can commit nothing, but would keep its clients and serve them ever older data. */
   #stepDownWithoutQuorum(reason: string): void {
     const { id: ownId, membership } = this.#options;
     if (membership.hasQuorum((id) => id === ownId || this.#links.isLiveFollower(id))) return;

@@ -37,7 +37,7 @@ export class OwnLog {
   }
 
   /**
-   * Call this every half tick. The condition must hold twice in a row, because when shared storage returns, the
+   * Call this every half tick. The condition must be true twice in a row, because when shared storage returns, the
    * followers may flush a moment before the leader.
    *
    * @param haveOthersLogged whether a quorum without the leader has logged all proposals up to a zxid

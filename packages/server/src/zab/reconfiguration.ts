@@ -58,7 +58,7 @@ const marshallingError = (): ReconfigError => new ReconfigError(ErrorCode.MARSHA
  *
  * - Incremental: leaving "1,2", then joining "server.3=host:2888:3888;2181,...". Only for majority quorums.
  * - Bulk: newMembers holds the full text of a dynamic configuration file, separated by newlines or commas.
- * - Handover: joining "leader=3", alone or with servers, names the next leader. Apache rejects this extension.
+ * - Leadership transfer: joining "leader=3", alone or with servers, names the next leader. Apache rejects this extension.
  *
  * @returns the new membership, or an ErrorCode if the request is rejected
  * @see PrepRequestProcessor (OpCode.reconfig), QuorumPeerConfig.parseDynamicConfig
@@ -99,17 +99,17 @@ const splitList = (text: string | null): string[] =>
     .map((part) => part.trim())
     .filter((part) => part !== "");
 
-const HAND_OVER = /^leader\s*=\s*(\d+)$/;
+const NAMED_LEADER = /^leader\s*=\s*(\d+)$/;
 
 function changed(request: ReconfigRequest, context: ReconfigurationContext): RequestedMembership {
   const { lastSeen, zxid: version } = context;
   const requested = splitList(request.joiningServers);
-  const [leader, secondLeader] = requested.flatMap((part) => HAND_OVER.exec(part)?.[1] ?? []);
+  const [leader, secondLeader] = requested.flatMap((part) => NAMED_LEADER.exec(part)?.[1] ?? []);
   if (secondLeader !== undefined) throw badArguments();
-  const joiners = requested.filter((part) => !HAND_OVER.test(part));
+  const joiners = requested.filter((part) => !NAMED_LEADER.test(part));
   const leavers = splitList(request.leavingServers);
-  const isOnlyHandOver = leader !== undefined && joiners.length + leavers.length === 0;
-  if (lastSeen.groups.size > 0 && !isOnlyHandOver) throw badArguments();
+  const isLeaderOnlyChange = leader !== undefined && joiners.length + leavers.length === 0;
+  if (lastSeen.groups.size > 0 && !isLeaderOnlyChange) throw badArguments();
   const members = new Map(lastSeen.members.map((member) => [member.id, member]));
   for (const leaving of leavers) members.delete(idOf(leaving));
   for (const joining of joiners) {
@@ -122,7 +122,9 @@ function changed(request: ReconfigRequest, context: ReconfigurationContext): Req
   }
   if (joiners.length > 0) checkDuplicateAddresses([...members.values()]);
   const changed = { ...lastSeen, members: [...members.values()].sort((a, b) => a.id - b.id), version };
-  return leader === undefined ? changed : { ...changed, leader: { id: idOf(leader), isOnlyChange: isOnlyHandOver } };
+  return leader === undefined
+    ? changed
+    : { ...changed, leader: { id: idOf(leader), isOnlyChange: isLeaderOnlyChange } };
 }
 
 function parseBulk(text: string, context: ReconfigurationContext): VersionedMembership {

@@ -54,7 +54,7 @@ const LARGE_TXN_COUNTS = [1, 1, 2];
 /** A simulated tree is small, so only high ratios delay a snapshot by many rolls of the log. */
 const SNAP_LOG_RATIOS = [0.55, 2, 10];
 
-/** No hold, one that only a handover fits into, one that ends during most elections, and one that sessions limit. */
+/** No hold, one that only a leadership transfer fits into, one that ends during most elections, and one that sessions limit. */
 const CONNECTION_HOLDS_MS = [0, 50, 250, 250, 60_000, 60_000, 60_000];
 
 /** How often one member turns off a feature that the others have. */

@@ -29,7 +29,7 @@ const join: Change = (rng, servers) => {
 /** Removes a server. It keeps running without a vote and may be added again. */
 const leave: Change = (rng, servers) => ({ leaving: `${rng.pick(servers).id}` });
 
-const handOver: Change = (rng, servers) => ({ leader: rng.pick(servers).id });
+const transferLeadership: Change = (rng, servers) => ({ leader: rng.pick(servers).id });
 
 /** Replaces the entire membership, sometimes with groups and weights. */
 const replaceAll: Change = (rng, servers) => {
@@ -48,7 +48,15 @@ const combine =
   (first: Change, second: Change): Change =>
   (rng, servers) => ({ ...first(rng, servers), ...second(rng, servers) });
 
-const CHANGES = [join, join, leave, handOver, replaceAll, combine(join, leave), combine(join, handOver)];
+const CHANGES = [
+  join,
+  join,
+  leave,
+  transferLeadership,
+  replaceAll,
+  combine(join, leave),
+  combine(join, transferLeadership),
+];
 
 /**
  * Changes members, roles, the leader and peer ports while the workload and other faults run. Whatever the outcome of a

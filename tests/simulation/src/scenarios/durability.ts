@@ -243,7 +243,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a batch that could not be written is ignored",
         file: "storage/txn-log-writer.ts",
-        from: "if (this.#failed) return; this.#failed = true; this.#waiting.length = 0;",
+        from: "if (this.#isStopped) return; this.#isStopped = true; this.#waiting.length = 0;",
         to: "return;",
         fails: /\(gap from 0x100000002 to 0x100000003\)/,
       },

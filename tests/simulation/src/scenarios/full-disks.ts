@@ -20,7 +20,7 @@ interface FailurePoint {
 
 const IGNORE_LOG_FAILURE = {
   file: "storage/txn-log-writer.ts",
-  from: "if (this.#failed) return; this.#failed = true; this.#waiting.length = 0;",
+  from: "if (this.#isStopped) return; this.#isStopped = true; this.#waiting.length = 0;",
   to: "return;",
 };
 

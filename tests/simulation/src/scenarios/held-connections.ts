@@ -164,7 +164,7 @@ const uncommittedEvents = UNCOMMITTED_CASES.map(
 const order: readonly Scenario[] = [
   {
     about: [],
-    title: "a client writes while its session is closing, and a handover drops the closeSession",
+    title: "a client writes while its session is closing, and a leadership transfer drops the closeSession",
     async run() {
       const config = () => ["tickTime=2000", "reconfigEnabled=true", "skipACL=yes"];
       const cluster = await SimulatedCluster.open({ config });
@@ -230,9 +230,9 @@ const order: readonly Scenario[] = [
   },
 ];
 
-// Handover
+// Leadership transfer
 
-const HANDOVERS = [
+const TRANSFERS = [
   {
     cause: "SIGTERM",
     async prepare(cluster: SimulatedCluster) {
@@ -256,7 +256,7 @@ const HANDOVERS = [
   },
 ] as const;
 
-const handovers = HANDOVERS.map(
+const transfers = TRANSFERS.map(
   ({ cause, prepare }): Scenario => ({
     about: [],
     title: `a leader hands over after ${cause}, while clients keep writing`,
@@ -275,15 +275,15 @@ const handovers = HANDOVERS.map(
           expected.push(`#${xid} OK`);
           for (const [index, client] of clients.entries()) client.send(create(`/n-${index}-${xid}`));
           await cluster.advance(2);
-          assert.ok(xid < 1000, "the handover ends");
+          assert.ok(xid < 1000, "the transfer ends");
         }
       };
       await writeUntil(() => expected.length === 10);
-      const handover = Promise.allSettled([begin()]);
+      const transfer = Promise.allSettled([begin()]);
       await writeUntil(() => s1.role === "leader" && staying.every(({ isServing }) => isServing));
       await cluster.advance(4 * SETTLE_MS);
       for (const { packets } of clients) assert.deepEqual(summarizePackets(packets), expected, "no request fails");
-      assert.equal((await cluster.waitFor(handover))[0].status, "fulfilled");
+      assert.equal((await cluster.waitFor(transfer))[0].status, "fulfilled");
       await cluster.assertConverges();
     },
   }),
@@ -405,6 +405,6 @@ export const scenarios: readonly Scenario[] = [
   committedEvents,
   ...uncommittedEvents,
   ...order,
-  ...handovers,
+  ...transfers,
   ...timeLimits,
 ];

@@ -70,7 +70,7 @@ export const scenarios: readonly Scenario[] = [
         bug: "the writer's position stays where it was",
         file: "storage/storage.ts",
         from: "await this.#log.close(); await this.#truncateFiles({ zxid })",
-        to: "await this.#log.drained(); await this.#truncateFiles({ zxid })",
+        to: "await this.#log.flushAll(); await this.#truncateFiles({ zxid })",
         also: [{ file: "storage/storage.ts", from: "this.#log = this.#newLog(); this.#last = -1;", to: "" }],
         fails: /damage in log\.100000001 \(corrupt\)/,
       },

@@ -67,7 +67,7 @@ export class StorageFixture {
       this.storage.append(writer.copy(), zxid);
       this.tree.apply(txn);
     }
-    await this.wait(this.storage.drained());
+    await this.wait(this.storage.flushAll());
   }
 
   async snapshot(): Promise<void> {

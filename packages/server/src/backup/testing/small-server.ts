@@ -62,7 +62,7 @@ export class SmallServer {
   /** Creates `count` nodes, one second apart. */
   async create(count: number): Promise<void> {
     for (let i = 0; i < count; i++) this.#create();
-    await this.storage.drained();
+    await this.storage.flushAll();
   }
 
   #create(): void {

@@ -4,7 +4,7 @@ import type { TermOptions } from "../term/term.ts";
 import type { LearnerStreams } from "./learner-streams.ts";
 
 /**
- * How often the queues are checked while commits are held. Polling is needed because a draining queue sends no input to
+ * How often the queues are checked while commits are throttled. Polling is needed because a shrinking queue sends no input to
  * the state machine.
  */
 const POLL_MS = 5;
@@ -16,17 +16,17 @@ export interface LeaderFlowOptions
   readonly streams: LearnerStreams;
   /** The size of the forwarded requests that wait to be proposed. */
   forwardedBytes(): number;
-  holdCommits(isHeld: boolean): void;
+  throttleCommits(isThrottled: boolean): void;
 }
 
 /**
  * Applies backpressure to keep a leader's replication buffers within their limits, and charges them to the memory
- * budget. It holds commits while learners (see {@link FlowControl}) or the leader's own disk are too far behind.
+ * budget. It throttles commits while learners (see {@link FlowControl}) or the leader's own disk are too far behind.
  */
 export class LeaderFlow {
   readonly #options: LeaderFlowOptions;
   readonly #control: FlowControl;
-  #holdsCommits = false;
+  #throttlesCommits = false;
   #poll: Timer | null = null;
 
   constructor(options: LeaderFlowOptions) {
@@ -44,16 +44,16 @@ export class LeaderFlow {
     const { bufferedBytes } = streams;
     buffers.set(inFlightBytes + bufferedBytes + memberLog.bufferedBytes);
     streams.throttleNonVoters(inFlightBytes > limits.outstandingBytes);
-    // A handover admits no more writes, and needs the commits of those in flight.
+    // A leadership transfer admits no more writes, and needs the commits of those in flight.
     const isDiskBehind =
-      !leader.isHandingOver && memberLog.unflushedBytes - leader.outstandingBytes > limits.diskBacklogBytes;
-    if (!isDiskBehind && !this.#holdsCommits && bufferedBytes <= THROTTLE_THRESHOLD * limits.backlogBytes) return;
+      !leader.isTransferring && memberLog.unflushedBytes - leader.outstandingBytes > limits.diskBacklogBytes;
+    if (!isDiskBehind && !this.#throttlesCommits && bufferedBytes <= THROTTLE_THRESHOLD * limits.backlogBytes) return;
 
     streams.shedNonVoters();
     const nowMs = clock.monotonicMs();
-    const { holdsCommits, shed } = this.#control.decide(this.#backlogs(), leader.hasHeldCommit, nowMs);
+    const { throttlesCommits, shed } = this.#control.decide(this.#backlogs(), leader.hasThrottledCommit, nowMs);
     for (const { link, reason } of shed) streams.shed(link, reason);
-    this.#hold(holdsCommits || isDiskBehind);
+    this.#setThrottled(throttlesCommits || isDiskBehind);
   }
 
   stop(): void {
@@ -70,14 +70,14 @@ export class LeaderFlow {
     });
   }
 
-  #hold(isHeld: boolean): void {
-    const { clock, holdCommits } = this.#options;
+  #setThrottled(isThrottled: boolean): void {
+    const { clock, throttleCommits } = this.#options;
     this.#poll?.cancel();
-    // While commits are held, repeat the input periodically. Each input to the state machine triggers another `check`
+    // While commits are throttled, repeat the input periodically. Each input to the state machine triggers another `check`
     // after the sockets have been read.
-    this.#poll = isHeld ? clock.setTimer(POLL_MS, () => holdCommits(true)) : null;
-    if (isHeld === this.#holdsCommits) return;
-    this.#holdsCommits = isHeld;
-    holdCommits(isHeld);
+    this.#poll = isThrottled ? clock.setTimer(POLL_MS, () => throttleCommits(true)) : null;
+    if (isThrottled === this.#throttlesCommits) return;
+    this.#throttlesCommits = isThrottled;
+    throttleCommits(isThrottled);
   }
 }

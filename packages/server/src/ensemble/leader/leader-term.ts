@@ -118,7 +118,7 @@ export class LeaderTerm implements Term {
       leader: this.#leader,
       streams: this.#streams,
       forwardedBytes: () => this.#serving?.forwardedBytes ?? 0,
-      holdCommits: (isHeld) => this.#driver.input({ type: "holdCommits", isHeld }),
+      throttleCommits: (isThrottled) => this.#driver.input({ type: "throttleCommits", isThrottled }),
     });
     const { heartbeatMs } = peer.settings;
     const confirm = (id: number): void => this.#driver.input({ type: "confirm", id });
@@ -287,7 +287,7 @@ export class LeaderTerm implements Term {
         // A leader that does not serve knows no sessions, so an answer could only tell a client that its own has ended.
         return this.#serving?.receive(output);
       case "drain":
-        return this.server?.prepareHandover(output.forMs, () => this.#driver.input({ type: "drained" }));
+        return this.server?.beginDrain(output.forMs, () => this.#driver.input({ type: "drained" }));
       case "confirmed":
         return this.#failover?.check.onConfirmed(output.id);
       case "quorumChecked":
@@ -315,7 +315,7 @@ export class LeaderTerm implements Term {
       driver: this.#driver,
       streams: this.#streams,
       failover: this.#failover,
-      isTransferring: () => this.#transfer !== null,
+      isTransferRequested: () => this.#transfer !== null,
     });
     this.#serving.begin();
   }

@@ -65,7 +65,7 @@ test("writes in flight are committed and answered, and the successor has them", 
   await ensemble.end();
 });
 
-test("a reconfig that arrives during the transfer is not stored, and does not prevent the handover", async () => {
+test("a reconfig that arrives during the transfer is not stored, and does not prevent it", async () => {
   const { ensemble, leader, first, second } = await start({ settings: { reconfigEnabled: true, skipACL: "yes" } });
   const client = await ensemble.client(leader);
   first.disk.syncDelayMs = 200;

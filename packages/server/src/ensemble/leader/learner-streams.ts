@@ -241,7 +241,7 @@ export class LearnerStreams {
 
   /**
    * Disconnects the non-voting peers with the largest buffers until the total fits the limit. The membership does not
-   * bound the number of such peers, and holding commits does not stop new syncs or incomplete packets.
+   * bound the number of such peers, and throttling commits does not stop new syncs or incomplete packets.
    */
   shedNonVoters(): void {
     const { limits, config } = this.#options;

@@ -74,8 +74,8 @@ export interface ServingLeaderOptions extends TermOptions {
   readonly streams: LearnerStreams;
   /** Null without `fastFailover`. */
   readonly failover: LeaderFailover | null;
-  /** Whether this server has asked to hand over leadership, even if the machine has not seen that yet. */
-  isTransferring(): boolean;
+  /** Whether this server has asked for a leadership transfer, even if the machine has not seen that yet. */
+  isTransferRequested(): boolean;
 }
 
 /**
@@ -300,8 +300,8 @@ export class ServingLeader {
     const { membership, config } = this.#options;
     const result = applyReconfig(ReconfigRequest.read(reader), {
       lastSeen: membership.lastSeen,
-      // The leader drops proposals at the end of a handover, so a reconfig would stay pending forever.
-      isInProgress: membership.proposed !== null || this.#options.isTransferring() || this.#machine.isHandingOver,
+      // The leader drops proposals at the end of a leadership transfer, so a reconfig would stay pending forever.
+      isInProgress: membership.proposed !== null || this.#options.isTransferRequested() || this.#machine.isTransferring,
       zxid,
       standaloneEnabled: config.standaloneEnabled,
       multiAddressEnabled: config.multiAddressEnabled,

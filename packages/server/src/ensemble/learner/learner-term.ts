@@ -357,7 +357,7 @@ export class LearnerTerm implements Term {
       case "revalidated":
         return this.#serving?.completeRevalidation(output);
       case "drain":
-        return this.server?.prepareHandover(output.forMs, () => this.#driver.input({ type: "drained" }));
+        return this.server?.beginDrain(output.forMs, () => this.#driver.input({ type: "drained" }));
       case "synced":
         return this.#serving?.completeSync(output.id);
       case "stepDown":

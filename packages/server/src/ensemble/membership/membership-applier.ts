@@ -69,7 +69,7 @@ export class MembershipApplier {
    * they are logged: see `reusableThroughZxid`.
    */
   readonly #delayedEntries = new Fifo<LogEntry>();
-  #heldBytes = 0;
+  #delayedBytes = 0;
   #pendingMembershipWrites = 0;
   #logged: Promise<void> = Promise.resolve();
 
@@ -105,7 +105,7 @@ export class MembershipApplier {
   }
 
   /** Resolves when no write is pending. It does not reject, because a failed write has already shut the server down. */
-  async drained(): Promise<void> {
+  async idle(): Promise<void> {
     await Promise.allSettled([this.#writing, this.#logged]);
   }
 
@@ -114,15 +114,15 @@ export class MembershipApplier {
   }
 
   /** Total size of the entries that wait for a membership to be stored. */
-  get heldBytes(): number {
-    return this.#heldBytes;
+  get delayedBytes(): number {
+    return this.#delayedBytes;
   }
 
   append(entry: LogEntry): void {
     invariant(this.#isApplied, "a membership change is applied before the next entry is logged");
     if (this.#pendingMembershipWrites === 0) return this.#options.append(entry);
     this.#delayedEntries.push(entry);
-    this.#heldBytes += entry.entry.length;
+    this.#delayedBytes += entry.entry.length;
   }
 
   get #isApplied(): boolean {
@@ -168,7 +168,7 @@ export class MembershipApplier {
 
   #release(): void {
     if (--this.#pendingMembershipWrites > 0) return;
-    this.#heldBytes = 0;
+    this.#delayedBytes = 0;
     for (let entry = this.#delayedEntries.shift(); entry !== undefined; entry = this.#delayedEntries.shift())
       this.#options.append(entry);
   }

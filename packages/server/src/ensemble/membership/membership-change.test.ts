@@ -221,7 +221,7 @@ test("a leader hands over to the server named in a reconfig, and becomes its fol
 });
 
 for (const successor of ["leads", "is killed"] as const) {
-  test(`clients that connect during a handover wait for the successor, which ${successor}`, async () => {
+  test(`clients that connect during a change of the leader wait for the successor, which ${successor}`, async () => {
     const ensemble = await Ensemble.start({ latencyMs: 1, settings: RECONFIG_SETTINGS });
     const { leader, followers } = ensemble;
     const admin = await ensemble.client(leader);

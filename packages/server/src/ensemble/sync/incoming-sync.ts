@@ -5,7 +5,7 @@ import type { Database } from "../../service/index.ts";
 import type { Learner, SyncStage } from "../../zab/index.ts";
 import { SYNC_LOG_INTERVAL_MS } from "./outgoing-sync.ts";
 
-/** The leader stops holding back commits for a learner after one tick without progress. */
+/** The leader stops throttling commits for a learner after one tick without progress. */
 const HEARTBEATS_PER_TICK = 4;
 
 export interface IncomingSyncOptions {

@@ -42,7 +42,7 @@ for (const role of ["leader", "follower", "observer"]) {
     const first = slowMember.tree.lastProcessedZxid + 1;
     await write(ensemble, client);
     assert.equal(client.replies.filter(({ err }) => err === 0).length, 1 + WRITES);
-    assert.equal(slowMember.peer.database.storage.lastAppended, first - 1, "the entries are still held back");
+    assert.equal(slowMember.peer.database.storage.lastAppended, first - 1, "the entries are still delayed");
     await ensemble.run(2 * STALL_MS);
 
     const logged: number[] = [];

@@ -1,17 +1,17 @@
-/** Checks that end a term early: a stalled leadership handover, a futile wait, and a disk that is too far behind. */
+/** Checks that end a term early: a successor that does not take over, a futile wait, and a disk that is too far behind. */
 
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { TermWatch } from "../../zab/index.ts";
 import type { Term, TermOptions } from "./term.ts";
 
 /**
- * Falls back to an election if a term that began with a leadership handover has no epoch after about one tick.
+ * Falls back to an election if a term whose leader was appointed by its predecessor has no epoch after about one tick.
  *
  * The successor was alive when it acknowledged the reconfiguration, but may have stopped since. Its followers would
  * wait syncLimit for it, and a successor that resumes late would wait as long for followers that have left. Falling
  * back too early costs little: a successor that is only slow responds to the election as LEADING.
  */
-export function watchHandover(
+export function watchAppointedLeader(
   term: Term,
   { clock, config, endTerm }: { clock: Clock } & Pick<TermOptions, "config" | "endTerm">,
 ): void {
@@ -49,7 +49,7 @@ export function watchTerm(
 /**
  * Ends the term if too many entries wait for the disk. A quorum can commit without a member whose disk is slow or
  * hangs, even if it is the leader, so that member's unflushed entries would eventually fill its memory. The next term
- * begins once the log is drained.
+ * begins once the log is flushed.
  */
 export function leaveIfDiskIsBehind(term: Pick<TermOptions, "memberLog" | "config" | "endTerm">): void {
   const { memberLog, config, endTerm } = term;

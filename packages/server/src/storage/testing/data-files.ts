@@ -10,7 +10,7 @@ export const range = (first: Zxid, last: Zxid): Zxid[] => Array.from({ length: l
 
 export async function writeAll(env: StorageTestEnvironment, server: ServerRun, zxids: readonly Zxid[]): Promise<void> {
   for (const zxid of zxids) server.write(zxid);
-  await env.settle(server.storage.drained());
+  await env.settle(server.storage.flushAll());
 }
 
 /** Simulates a SNAP sync. */

@@ -236,8 +236,8 @@ function parseInput(kind: string, tokens: readonly string[]): Input {
       return { type, zxid: parseZxid(first), peerEpoch: Number(rest[0]) };
     case "notification":
       return { type, from: Number(first), notification: parseNotification(parseValues(rest)) };
-    case "holdCommits":
-      return { type, isHeld: first === "yes" };
+    case "throttleCommits":
+      return { type, isThrottled: first === "yes" };
     case "commonPoint":
       return { type, link: Number(first), point: { zxid: parseZxid(rest[0]), checksum: null, isLast: true } };
     case "confirm":
@@ -312,7 +312,7 @@ function membershipTokens({ type, data }: QuorumPacket): string[] {
  *   packet FOLLOWERINFO 1.0 2 transferable       announces `Capability.leadershipTransfer`
  *   packet FOLLOWERINFO 1.0 2 early:1.4          announces `Capability.earlyCommits`, and reports the last zxid 1.4
  *   commonPoint 7 1.3                            precedes that packet: the leader has nothing later up to that zxid
- *   holdCommits yes                              the leader holds commits, until `holdCommits no`
+ *   throttleCommits yes                          the leader throttles commits, until `throttleCommits no`
  *   packets PROPOSAL 1.3 1.4                     a batch; likewise `propose 1.3 1.4` and `requests <link> 0.1 0.2`
  *   committed 1.3 2                              for an observerMaster: a reconfiguration with leader 2
  *   delivered 1.3                                adds to the committed log, ahead of its `committed` input

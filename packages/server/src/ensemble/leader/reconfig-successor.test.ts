@@ -1,4 +1,4 @@
-/** Leadership handover when a member is connected but silent or slow. All times are virtual. */
+/** The choice of a successor by a reconfig, when a member is connected but silent or slow. All times are virtual. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, reconfig } from "@vivarium/test-support";
@@ -80,7 +80,7 @@ test("a leader that is removed skips the named follower if that follower is unre
   await assertAcceptsWrites(ensemble, successor() as Member);
 });
 
-test("an unresponsive follower does not delay a handover to another follower", async () => {
+test("an unresponsive follower does not delay a reconfig that names another follower", async () => {
   const { ensemble, first, second, admin } = await start();
   ensemble.isolate(second);
   admin.send(reconfig({ joiningServers: `leader=${first.id}` }));

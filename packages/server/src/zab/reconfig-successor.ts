@@ -1,4 +1,3 @@
-/** Leadership handover: the part of the Leader state machine that decides who leads after a membership change. */
 import type { Zxid } from "@vivarium/core/protocol";
 import type { LeaderOptions } from "./leader-io.ts";
 import type { LearnerLinks } from "./learner-links.ts";
@@ -18,7 +17,7 @@ const NEVER = Number.POSITIVE_INFINITY;
  *
  * @see Leader.getDesignatedLeader
  */
-export class Succession {
+export class ReconfigSuccessor {
   readonly #options: LeaderOptions;
   readonly #links: LearnerLinks;
   readonly #proposals: Proposals;

@@ -3,12 +3,12 @@ import type { LearnerLinks } from "./learner-links.ts";
 import type { Membership } from "./membership.ts";
 import type { Proposals } from "./proposals.ts";
 
-export interface LeadershipTransferOptions {
+export interface SuccessorSearchOptions {
   readonly id: number;
   readonly membership: Membership;
   readonly links: LearnerLinks;
   readonly proposals: Proposals;
-  /** The PING round that the leader sent when the handover began. */
+  /** The PING round that the leader sent when the transfer began. */
   readonly round: number;
   readonly deadlineMs: number;
   /** The successor that a reconfig has named. The leader then stays a voter. Undefined if the next term must do without it. */
@@ -16,18 +16,18 @@ export interface LeadershipTransferOptions {
 }
 
 /**
- * Chooses the successor of a leader that is shutting down, has a stalled disk, or was asked to hand over. The membership does not change.
+ * The second step of a leadership transfer: finds the follower that leads next. The membership does not change.
  *
- * The successor has the leader's whole log, and has answered a PING since the handover began. Unless one was named, the
+ * The successor has the leader's whole log, and has answered a PING since the transfer began. Unless one was named, the
  * follower with the lowest ID is preferred: of each pair of servers, the one with the higher ID opens the election connection, so the
  * others have already reached that follower and need no DNS lookup.
  *
  * Safety does not depend on the choice, because the successor runs discovery like an elected leader.
  */
-export class LeadershipTransfer {
-  readonly #options: LeadershipTransferOptions;
+export class SuccessorSearch {
+  readonly #options: SuccessorSearchOptions;
 
-  constructor(options: LeadershipTransferOptions) {
+  constructor(options: SuccessorSearchOptions) {
     this.#options = options;
   }
 
@@ -35,7 +35,7 @@ export class LeadershipTransfer {
     return this.#options.deadlineMs;
   }
 
-  /** Whether a follower has answered a PING since the handover began, and understands HANDOVER. */
+  /** Whether a follower has answered a PING since the transfer began, and understands HANDOVER. */
   isParticipating(serverId: number): boolean {
     const { links, round } = this.#options;
     return links.supports(serverId, Capability.leadershipTransfer) && links.pings.hasAnswered(serverId, round);
@@ -52,14 +52,18 @@ export class LeadershipTransfer {
     );
     const hasQuorumWith = (voters: readonly number[]): boolean =>
       membership.hasQuorum((voter) => voters.includes(voter) || (voter === id && named !== undefined));
+    // A successor without a quorum could not establish its epoch, and waiting for it would only delay the election.
     if (!hasQuorumWith(followers)) return "election";
     const isOverdue = nowMs >= deadlineMs;
     const candidates = followers
       .filter((voter) => membership.weight(voter) > 0)
       .sort((a, b) => Number(b === named) - Number(a === named) || a - b);
+    // Discovery does not count a follower whose log is longer than the successor's, so a successor that lags could fail
+    // to get its quorum.
     const successor = (isOverdue ? candidates : candidates.slice(0, 1)).find(
       (voter) => this.isParticipating(voter) && !links.hasUnacknowledgedProposal(voter),
     );
+    // A proposal that is still outstanding would leave its client without a reply from this term.
     const isSettled = proposals.length === 0 && membership.proposed === null;
     const hasQuorum = hasQuorumWith(followers.filter((voter) => this.isParticipating(voter)));
     if (successor !== undefined && isSettled && hasQuorum) return successor;
