@@ -1,7 +1,7 @@
 // `npm run node-versions [-- FILTER ...]`: runs `npm test` on each supported Node.js version. `--versions 22,26`
 // selects some of them. Each is pinned to one release, whose binary is installed from npm.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -30,6 +30,16 @@ export function nodeBinary(version) {
   return program;
 }
 
+/** Returns the major version of Node.js in the container image. */
+export function imageNodeVersion() {
+  const version = /^ARG BASE=\S+\/node:(\d+)-/m.exec(readFileSync(join(root, "Dockerfile"), "utf8"))?.[1];
+  if (version === undefined) throw new Error("Cannot find the version of Node.js in the Dockerfile's ARG BASE.");
+  return version;
+}
+
+/** Returns a PATH in which `node` is this version, also for npm and for the commands that tests start. */
+export const pathWithNode = (version) => `${dirname(nodeBinary(version))}${delimiter}${process.env.PATH}`;
+
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
@@ -44,8 +54,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const results = values.versions.split(",").map((version) => {
     const node = nodeBinary(version);
     console.log(`\n=== Node.js ${releases[version]}`);
-    // Put this binary first in PATH, so that commands started by the tests use it too.
-    const env = { ...process.env, PATH: `${dirname(node)}${delimiter}${process.env.PATH}` };
+    const env = { ...process.env, PATH: pathWithNode(version) };
     const { status } = spawnSync(node, [join(root, "scripts", "test.mjs"), ...positionals], { env, stdio: "inherit" });
     return { version, status };
   });

@@ -1,5 +1,6 @@
 // `npm run test:release`, `test:nightly` and `test:controls`: run the suites of a tier. See docs/internals/testing.md.
 import process from "node:process";
+import { imageNodeVersion, pathWithNode } from "./node-versions.mjs";
 import { SuiteRunner } from "./release/suite-runner.mjs";
 import { suitesOf, tiers } from "./release/suites.mjs";
 import { root } from "./setup.mjs";
@@ -55,6 +56,9 @@ async function main(tier, args) {
     return 2;
   }
 
+  const nodeVersion = imageNodeVersion();
+  process.env.PATH = pathWithNode(nodeVersion);
+  console.log(`The suites run on Node.js ${nodeVersion}, the version of the container image.`);
   const interruption = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => interruption.abort());
   const isNamed = args.length > 0;
