@@ -19,10 +19,10 @@ function openStream(onPart: (stream: Writable) => Error | null = () => null) {
 }
 
 const CASES: [title: string, writes: (string | Buffer)[], parts: string[]][] = [
-  ["a write of the largest size is passed on", ["abcd"], ["abcd"]],
-  ["a larger write is split", [Buffer.from("abcdefghi")], ["abcd", "efgh", "i"]],
+  ["a write of the largest size is passed on", ["1234"], ["1234"]],
+  ["a larger write is split", [Buffer.from("123456789")], ["1234", "5678", "9"]],
   ["a string is split by its bytes", ["abc\u00e9d"], ["abc\xc3", "\xa9d"]],
-  ["queued writes are merged into full parts", ["a", Buffer.from("bcdefg"), "", "h"], ["abcd", "efgh"]],
+  ["queued writes are merged into full parts", ["1", Buffer.from("234567"), "", "8"], ["1234", "5678"]],
   ["empty writes are skipped", ["", Buffer.alloc(0)], []],
 ];
 
@@ -42,7 +42,7 @@ for (const [event, onPart] of [
 ] as const) {
   test(`no further part is written after ${event}`, async () => {
     const { parts, stream } = openStream(onPart);
-    await new Promise((resolve) => stream.on("error", () => {}).write("abcdefghi", resolve));
-    assert.deepEqual(parts, ["abcd"]);
+    await new Promise((resolve) => stream.on("error", () => {}).write("123456789", resolve));
+    assert.deepEqual(parts, ["1234"]);
   });
 }
