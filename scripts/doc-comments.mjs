@@ -43,7 +43,7 @@ function examplesIn(doc = "") {
 }
 
 /** Turns an example into a module: imports the public names that it uses, and declares `zk`. */
-function exampleModule(code, api) {
+export function exampleModule(code, api) {
   const inScope = new Set(parseSync("example.mts", code).program.body.flatMap(declaredNames));
   const lines = inScope.has("zk") ? [] : ['declare const zk: import("@vivarium/client").ZooKeeper;'];
   const words = new Set(code.match(/\w+/g));
@@ -68,14 +68,25 @@ export function docExampleProblems() {
       }
     }
   }
+  return typeProblems(
+    [...origins].map(([code, origin]) => ({ label: `${origin}, @example`, code: exampleModule(code, api) })),
+  );
+}
 
+/**
+ * Type-checks modules in strict mode, and returns the compiler's messages.
+ *
+ * @param {{label: string, code: string}[]} modules A message names its module by the label.
+ * @param extraOptions Further compiler options.
+ */
+export function typeProblems(modules, extraOptions = {}) {
   // The directory is inside the repository, so that the examples resolve the workspace packages.
   const cache = join(root, "node_modules", ".cache");
   mkdirSync(cache, { recursive: true });
   const directory = mkdtempSync(join(cache, "doc-examples-"));
   try {
-    const files = [...origins.keys()].map((code, index) => {
-      writeFileSync(join(directory, `${index}.mts`), exampleModule(code, api));
+    const files = modules.map(({ code }, index) => {
+      writeFileSync(join(directory, `${index}.mts`), code);
       return `${index}.mts`;
     });
     const compilerOptions = {
@@ -85,6 +96,7 @@ export function docExampleProblems() {
       noEmit: true,
       skipLibCheck: true,
       types: ["node"],
+      ...extraOptions,
     };
     writeFileSync(join(directory, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
     const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
@@ -93,9 +105,8 @@ export function docExampleProblems() {
       encoding: "utf8",
     });
     if (status === 0) return [];
-    const labels = [...origins.values()];
     return `${stdout}${stderr}`
-      .replace(/^(\d+)\.mts\(\d+,\d+\)/gm, (_, index) => `${labels[index]}, @example`)
+      .replace(/^(\d+)\.mts\(\d+,\d+\)/gm, (_, index) => modules[index].label)
       .trim()
       .split("\n");
   } finally {

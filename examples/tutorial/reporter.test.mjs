@@ -4,7 +4,7 @@ import { startReporter } from "./reporter.mjs";
 
 const test = serverTest({ time: "virtual" });
 
-test("the standby takes over when the leader's session expires", async ({ server }) => {
+test("the standby takes over after a session expiry", async ({ server }) => {
   const clientOfA = await server.connect();
   const a = await startReporter(clientOfA, "a");
   const b = await startReporter(await server.connect(), "b");
@@ -22,6 +22,6 @@ test("the standby takes over when the leader's session expires", async ({ server
 
   await b.close();
   await server.advance(1000);
-  assert.equal(a.status().isLeader, true, "a has rejoined the election in a new session");
+  assert.equal(a.status().isLeader, true, "a has rejoined in a new session");
   await a.close();
 });

@@ -1,6 +1,6 @@
 // Tests the documentation's examples and the tools that check it. `npm run docs` builds and checks the site itself.
 import assert from "node:assert/strict";
-import { readdirSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
@@ -13,7 +13,7 @@ import { needsPosix } from "../../tests/support/dist/index.js";
 import { commandsOf } from "./commands/page-commands.mjs";
 import { createSandbox } from "./commands/sandbox.mjs";
 import { patternOf } from "./commands/terminal.mjs";
-import { blocksOf, read, targetOf, withLinks } from "./pages.mjs";
+import { allPages, blocksOf, read, targetOf, withLinks } from "./pages.mjs";
 
 /** Points an example at the test server, and raises the timeouts of its calls so that a slow machine meets them. */
 const adaptTo = (server, code) =>
@@ -99,6 +99,21 @@ test("examples/mail-queue.mjs skips a duplicate, and retries a job until it is a
     "failed: invalid address",
     "dead letter: grace, 2 attempts",
   ]);
+});
+
+test("JavaScript and TypeScript samples are at most 80 columns wide, which is what the site has space for", () => {
+  const packages = new URL("../../packages/", import.meta.url);
+  const readmes = readdirSync(packages)
+    .filter((name) => existsSync(new URL(`${name}/README.md`, packages)))
+    .map((name) => `packages/${name}/README.md`);
+  const tooWide = [...allPages().filter((page) => page.startsWith("docs/")), ...readmes].flatMap((page) =>
+    blocksOf(read(page))
+      .filter(({ language }) => /^(m?[jt]sx?|javascript|typescript)$/.test(language))
+      .flatMap(({ code }) => code.split("\n"))
+      .filter((line) => line.length > 80)
+      .map((line) => `${page}: ${line}`),
+  );
+  assert.deepEqual(tooWide, []);
 });
 
 test("examples/README.md has a row for each example, which links to it", () => {
