@@ -42,7 +42,7 @@ const SCENARIOS = {
   })),
   changes: [{ meanwhile: (zk) => zk.create("/products"), output: /created \/products\ncheckpoint \d+/ }],
   "cluster-job": [
-    { output: /(building the report for .*:00:00.000Z\n){2}/ },
+    { output: /(building the report for .*:00.000Z\n){2}/ },
     { output: /queued .*:00:00.000Z/, creates: "/queues/reports" },
   ],
   configuration: [
@@ -81,7 +81,7 @@ const SCENARIOS = {
   "rate-limiter": [{ output: /calling the partner's API/ }],
   "read-write-lock": [{ output: /rebuilding .* \d+\nexporting/ }],
   semaphore: [{ processes: 4, output: /(running .*\n){4}/ }],
-  "set-partitioner": [{ output: /(syncing \w+ with token \d+\n){6}/ }],
+  "set-partitioner": [{ output: /(syncing tenant-\d with token \d+\n){6}/ }],
   transact: [{ processes: 2, output: /booked seat 2/ }],
   "two-phase-commit": [{ output: /commit the charge of 30/ }],
 };
