@@ -73,6 +73,12 @@ const rules = [
     badExample: ["packages/server/src/tree/a.ts", "// TODO later"],
   },
   {
+    message: "an unresolved merge conflict",
+    files: text,
+    find: lines(/^(<{7}|>{7}) /),
+    badExample: ["ARCHITECTURE.md", "<<<<<<< HEAD"],
+  },
+  {
     // The spell check (cspell.config.yaml) rejects single words, but cannot match phrases.
     message: "a paraphrase: write synced, active, in flight, rotate, invalid or backpressure; cite a public source",
     files: code,
