@@ -17,8 +17,9 @@ const layers = {
     sasl: ["runtime"],
   },
   "packages/server": {
+    "plugin-api": [],
     config: [],
-    tree: [],
+    tree: ["plugin-api"],
     zab: [],
     storage: [],
     scheduler: [],
@@ -63,20 +64,6 @@ const layers = {
     ],
     "metric-tables": ["tree", "metrics", "auth", "requests", "service"],
     "four-letter-words": ["tree", "metrics", "auth", "sessions", "connections", "service", "metric-tables"],
-    admin: [
-      "config",
-      "storage",
-      "metrics",
-      "tls",
-      "auth",
-      "data-files",
-      "connections",
-      "requests",
-      "service",
-      "traffic",
-      "metric-tables",
-      "four-letter-words",
-    ],
     startup: [
       "config",
       "tree",
@@ -90,6 +77,7 @@ const layers = {
       "ensemble",
       "four-letter-words",
     ],
+    embedding: ["config", "storage", "startup"],
     rollback: ["config", "zab", "storage", "data-files", "service", "startup"],
   },
   "packages/recipes": { locking: [], caches: [] },
@@ -115,7 +103,8 @@ for (const folder of ["packages/core", "packages/server"]) {
 }
 
 /** Modules without I/O. `tsconfig.pure.json` also compiles them without Node.js globals. */
-const pure = "^packages/(core/src/(base|failure-detector|jute|protocol)|server/src/(config|extensions|tree|zab))/";
+const pure =
+  "^packages/(core/src/(base|failure-detector|jute|protocol)|server/src/(config|extensions|plugin-api|tree|zab))/";
 const recipeBuildingBlocks = "^packages/recipes/src/core/";
 /** What every module of its package may import: the command's output helpers, and the recipes' building blocks. */
 const sharedFiles = `^packages/cli/src/(output-monitor|progress-line|table)\\.ts$|${recipeBuildingBlocks}`;

@@ -5,7 +5,6 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect, fourLetterWord } from "@vivarium/client";
-import { createLogger } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server";
 
 // The server updates its utilization metrics every five seconds.
@@ -13,7 +12,7 @@ const [ioThreads = "1", seconds = "6"] = process.argv.slice(2);
 const dataDir = await mkdtemp(join(tmpdir(), "vivarium-io-threads-"));
 const settings = { ioThreads, dataDir, clientPort: "0", "4lw.commands.whitelist": "mntr" };
 const { config } = await loadConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
-const logger = createLogger({ level: "warn", now: Date.now, write: ({ message }) => console.error(message) });
+const logger = { debug() {}, info() {}, warn: console.warn, error: console.error };
 const server = await startServer({ config, logger });
 try {
   const hosts = `127.0.0.1:${server.address.port}`;

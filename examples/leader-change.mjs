@@ -5,8 +5,7 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { CreateMode, connect, fourLetterWord } from "@vivarium/client";
-import { silentLogger } from "@vivarium/core/runtime";
+import { CreateMode, connect } from "@vivarium/client";
 import { loadConfig, startServer } from "@vivarium/server";
 
 const [connectionHoldMs = "2000", firstPort = "12181"] = process.argv.slice(2);
@@ -59,7 +58,7 @@ async function startMember(id) {
   };
   const overrides = Object.entries(settings).map(([name, value]) => ({ name, value }));
   const { config } = await loadConfig({ overrides });
-  return startServer({ config, logger: silentLogger });
+  return startServer({ config });
 }
 
 /** @param {import("@vivarium/server").RunningServer} server */
@@ -70,9 +69,8 @@ function addressOf(server) {
 /** Waits until the first election has ended. */
 async function untilServing() {
   for (;;) {
-    const states = await Promise.all(servers.map((server) => fourLetterWord(addressOf(server), "srvr")));
-    const leader = servers.find((_, index) => states[index].includes("Mode: leader"));
-    const followers = servers.filter((_, index) => states[index].includes("Mode: follower"));
+    const leader = servers.find((server) => server.status().role === "leader");
+    const followers = servers.filter((server) => server.status().role === "follower");
     if (leader !== undefined && followers.length === 2) return { leader, followers };
     await delay(50);
   }

@@ -2,13 +2,15 @@
 // `npm run check` fails if a report is out of date, so that every change to the API is visible in review.
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join, relative, sep } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { publicApi } from "./public-api.mjs";
+import { declaredNames, publicApi } from "./public-api.mjs";
 import { install, root, run } from "./setup.mjs";
 
-const PACKAGES = ["client", "recipes", "testkit"];
+const PACKAGES = ["client", "recipes", "testkit", "server"];
+/** The declaration files that the stable API of @vivarium/server may consist of. */
+const STABLE_SERVER_FILES = /^packages\/server\/dist\/(index\.d\.ts$|embedding\/|plugin-api\/)/;
 
 const reportPath = (name) => `packages/${name}/api-report.md`;
 const keyOf = ({ file, node }) => `${file}:${node.start}`;
@@ -84,9 +86,38 @@ function reportOf(name, api) {
   return `${parts.join("\n\n")}\n`;
 }
 
-/** Lists the reports that differ from the built API, each with its diff. */
+/**
+ * Lists what the stable API of @vivarium/server reaches without exporting it. Its declaration files may import only each
+ * other, which also covers inferred types such as `import("…").Name` and the types of other packages.
+ */
+function serverLeaks(api) {
+  const problems = [];
+  const pathOf = (file) => relative(root, file).replaceAll(sep, "/");
+  const files = new Set([join(root, "packages", "server", "dist", "index.d.ts")]);
+  for (const file of files) {
+    const code = readFileSync(file, "utf8").replace(/\/\*.*?\*\//gs, "");
+    for (const [, specifier] of code.matchAll(/\b(?:from |import[ (])"([^"]+)"/g)) {
+      const imported = join(dirname(file), specifier.replace(/\.[jt]s$/, ".d.ts"));
+      if (specifier.startsWith(".") && STABLE_SERVER_FILES.test(pathOf(imported))) files.add(imported);
+      else problems.push(`${pathOf(file)} imports "${specifier}"`);
+    }
+  }
+  const exports = api.filter(({ specifier }) => specifier === "@vivarium/server");
+  for (const { file, node } of unexportedDependencies(exports, api).filter(({ file }) => files.has(file)))
+    problems.push(`${pathOf(file)} uses ${declaredNames(node)}, which is not exported`);
+  return problems.map(
+    (problem) => `${problem}. The stable API must be self-contained: declare and export the type in src/embedding.`,
+  );
+}
+
+/** Lists the internal types in the server's API, and the reports that differ from the built API. */
 export function apiReportProblems() {
   const api = publicApi();
+  return [...serverLeaks(api), ...outdatedReports(api)];
+}
+
+/** Lists the reports that differ from the built API, each with its diff. */
+function outdatedReports(api) {
   return PACKAGES.flatMap((name) => {
     const [path, actual] = [reportPath(name), reportOf(name, api)];
     const file = join(root, path);

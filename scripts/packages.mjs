@@ -4,7 +4,7 @@
 // By default it uses the current Node.js and the repository's TypeScript, with every module resolution mode. `--all`
 // adds every supported Node.js version and each TypeScript version in `compilers`.
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import process from "node:process";
@@ -88,6 +88,14 @@ function tryClientAlone(files) {
   }
 }
 
+/** Lists the third-party dependencies of the admin server that the project contains. They belong in the command's bundle. */
+function installedAdminDependencies() {
+  const { dependencies } = JSON.parse(readFileSync(join(root, "packages", "admin", "package.json"), "utf8"));
+  return Object.keys(dependencies)
+    .filter((name) => !name.startsWith("@vivarium/") && existsSync(join(project, "node_modules", name)))
+    .map((name) => `${name} is installed`);
+}
+
 async function step(name, work) {
   const startMs = performance.now();
   const problems = await work();
@@ -132,6 +140,7 @@ npm(
   ...files,
   `@types/node@${devDependencies["@types/node"]}`,
 );
+results.push(await step("no package installs the admin server's dependencies", installedAdminDependencies));
 for (const version of [undefined, ...compilers]) {
   const compiler = compilerOf(version);
   // Older compilers emit the same program, so running it on one Node.js version is enough.

@@ -6,10 +6,10 @@ import { MarkdownPageEvent } from "typedoc-plugin-markdown";
 import { root } from "../setup.mjs";
 import { read } from "./pages.mjs";
 
-const entryPoints = ["client", "recipes", "testkit"].flatMap((name) => {
+const entryPoints = ["client", "recipes", "testkit", "server"].flatMap((name) => {
   const { exports } = JSON.parse(read(`packages/${name}/package.json`));
   return Object.entries(exports)
-    .filter(([subpath]) => subpath !== "./internal")
+    .filter(([subpath]) => !subpath.startsWith("./internal"))
     .map(([, { types }]) => join(root, "packages", name, types));
 });
 

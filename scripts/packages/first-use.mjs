@@ -26,8 +26,11 @@ function program(type) {
   const example = readFileSync(join(root, "examples", "first-use.mjs"), "utf8");
   const lines = example.replace('process.argv[2] ?? "127.0.0.1:2181"', "server.connectString").split("\n");
   const isImport = (line) => line.startsWith("import ");
-  // These exports make the test also compile the recipes' declarations and load their code.
-  const others = ['export { Mutex, TreeCache } from "@vivarium/recipes";'];
+  // These exports make the test also compile the declarations of the recipes and the server, and load their code.
+  const others = [
+    'export { Mutex, TreeCache } from "@vivarium/recipes";',
+    'export { startServer } from "@vivarium/server";',
+  ];
   const imports = [...lines.filter(isImport), 'import { TestServer } from "@vivarium/testkit";', ...others];
   const body = [
     "const server = await TestServer.start();",

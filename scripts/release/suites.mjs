@@ -65,7 +65,7 @@ const entries = [
     name: "integration",
     release: [
       `npm run test:integration -- ${[
-        "packages/cli/ tests/integration/dist/cli/ admin/authorize growth contract/contract.slow",
+        "packages/cli/ tests/integration/dist/cli/ admin/dist/authorize growth contract/contract.slow",
         "simulation/dist/{kubernetes,load,scenarios}",
       ].join(" ")}`,
       "CONTRACT='regions, unequal' npm run test:integration -- contract/progress",

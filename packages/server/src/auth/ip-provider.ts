@@ -1,5 +1,4 @@
-import type { Id } from "@vivarium/core/protocol";
-import type { AuthContext, AuthProvider } from "../tree/index.ts";
+import type { AuthContext, AuthId, AuthProvider } from "../tree/index.ts";
 import { IpNetwork } from "./ip-network.ts";
 
 /**
@@ -18,7 +17,7 @@ export class IpProvider implements AuthProvider {
   readonly #client = new IpNetwork();
   #clientId = "";
 
-  authenticate(_auth: Uint8Array, context: AuthContext): Id[] {
+  authenticate(_auth: Uint8Array, context: AuthContext): AuthId[] {
     return [ipId(context.remoteAddress)];
   }
 
@@ -41,7 +40,7 @@ export class IpProvider implements AuthProvider {
  * Returns the ID for a remote address. IPv4-mapped addresses become IPv4, and the IPv6 zone is dropped. Zero groups are
  * not compressed, because Java does not compress them and clients compare the strings.
  */
-export function ipId(remoteAddress: string): Id {
+export function ipId(remoteAddress: string): AuthId {
   const withoutZone = remoteAddress.replace(/%.*/s, "");
   const address = withoutZone.replace(/^::ffff:(?=\d+\.)/i, "");
   if (!address.includes(":")) return { scheme: "ip", id: address };

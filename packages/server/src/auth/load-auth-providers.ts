@@ -8,10 +8,9 @@ import { createRequire } from "node:module";
 import { isAbsolute, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { errorMessage } from "@vivarium/core/base";
-import type { Id } from "@vivarium/core/protocol";
 import { type Logger, LogThrottle, NodeClock } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
-import type { AuthProvider } from "../tree/index.ts";
+import type { AuthId, AuthProvider } from "../tree/index.ts";
 
 /** The exports of a module named by `authProvider.X`. */
 export interface AuthProviderModule {
@@ -122,7 +121,7 @@ function guardProvider(provider: AuthProvider, logger: Logger): AuthProvider {
       return logFailure(error);
     }
   };
-  const listOf = (ids: unknown) => (Array.isArray(ids) ? (ids as Id[]) : undefined);
+  const listOf = (ids: unknown) => (Array.isArray(ids) ? (ids as AuthId[]) : undefined);
   return {
     scheme,
     isAuthenticated: provider.isAuthenticated === true,

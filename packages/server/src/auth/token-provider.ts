@@ -1,8 +1,7 @@
-import type { Id } from "@vivarium/core/protocol";
 import type { Clock, Logger } from "@vivarium/core/runtime";
 import { errors, type JWTPayload, type JWTVerifyGetKey, type JWTVerifyOptions, jwtVerify } from "jose";
 import { ConfigError, type ServerConfig, type TokenSettings } from "../config/index.ts";
-import type { AuthProvider, AuthResult } from "../tree/index.ts";
+import type { AuthId, AuthProvider, AuthResult } from "../tree/index.ts";
 import { TokenKeys } from "./token-keys.ts";
 
 /** Longer tokens are rejected without being parsed. */
@@ -75,7 +74,7 @@ export class TokenProvider implements AuthProvider {
     }
   }
 
-  #idsOf(payload: JWTPayload): Id[] {
+  #idsOf(payload: JWTPayload): AuthId[] {
     const { claims, superUser } = this.#options.settings;
     const names = claims.flatMap((claim, index) => {
       const values = claimValues(payload, claim);

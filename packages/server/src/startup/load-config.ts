@@ -44,9 +44,6 @@ export interface LoadConfigOptions {
  *
  * @returns The configuration, and warnings about misspelled, ineffective or adjusted settings.
  * @throws ConfigError if a file cannot be read or a setting is invalid.
- * @example
- * const { config, warnings } = await loadConfig({ file: "zoo.cfg", overrides: [{ name: "clientPort", value: "2182" }] });
- * for (const warning of warnings) console.warn(warning.message);
  */
 export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConfig> {
   const { file, overrides = [], systemProperties = [], disk, only } = options;

@@ -21,7 +21,7 @@ import { requireRuntimeSupport } from "./runtime-support.ts";
 export interface StartServerOptions {
   /** The validated configuration, from `loadConfig`. */
   readonly config: ServerConfig;
-  /** Receives the server's log. Create one with `createLogger` from `@vivarium/core/runtime`. */
+  /** Receives the server's log. */
   readonly logger: Logger;
   /** Replaces the clock, disk, network or source of randomness, for tests. Default: those of this machine. */
   readonly environment?: Partial<ServerEnvironment>;
@@ -43,21 +43,7 @@ export async function loadEnsembleModule(): Promise<typeof EnsembleModule> {
   return ensembleModule;
 }
 
-/**
- * Starts a standalone server or an ensemble member, depending on the configuration. It recovers the data from disk and
- * binds the ports. An ensemble member serves clients only after it has joined a quorum.
- *
- * @throws StorageError if the data cannot be recovered, ConfigError if a key store or plug-in cannot be loaded or
- *   the runtime does not support a setting, or a system error such as EADDRINUSE if a port cannot be bound.
- * @example
- * import { createLogger } from "@vivarium/core/runtime";
- *
- * const { config } = await loadConfig({ file: "zoo.cfg" });
- * const logger = createLogger({ now: Date.now, write: (record) => console.log(record) });
- * const server = await startServer({ config, logger });
- * console.log(`listening on port ${server.address.port}`);
- * await server.stop();
- */
+/** Implements the stable `startServer` of `embedding`, with the options and the result that our own packages need. */
 export async function startServer(options: StartServerOptions): Promise<RunningServer> {
   const { config, logger, environment } = options;
   requireRuntimeSupport(config);

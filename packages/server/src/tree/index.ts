@@ -1,6 +1,7 @@
 /** The replicated state: znodes, watches, ACLs, quotas, digest. Pure: no I/O, no clock. */
+
+export type { AuthContext, AuthId, AuthProvider, AuthResult } from "../plugin-api/index.ts";
 export { AclTable, OPEN_ACL_ID } from "./acl/acl-table.ts";
-export type { AuthContext, AuthProvider, AuthResult } from "./acl/auth-provider.ts";
 export { AuthRegistry, bytesOfIds, maskDigests, withIds } from "./acl/auth-registry.ts";
 export { DigestProvider, type DigestProviderOptions } from "./acl/digest-provider.ts";
 export { EnsembleProvider } from "./acl/ensemble-provider.ts";

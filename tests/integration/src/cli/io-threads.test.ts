@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { type ClientOptions, connect, fourLetterWord } from "@vivarium/client";
 import { canSharePort, collectLogs, NodeNetwork, silentLogger } from "@vivarium/core/runtime";
-import { loadConfig, type StartServerOptions, startServer } from "@vivarium/server";
+import { loadConfig, type StartServerOptions, startServer } from "@vivarium/server/internal/startup";
 import { create, createTempDirectory, getData, RawClient } from "@vivarium/test-support";
 import { freePorts } from "@vivarium/test-support/processes";
 

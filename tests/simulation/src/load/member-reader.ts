@@ -1,8 +1,8 @@
+import { Probes } from "@vivarium/admin";
 import type { ZooKeeper } from "@vivarium/client";
 import { errorMessage } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
 import { Mutex } from "@vivarium/recipes";
-import { Probes } from "@vivarium/server/internal/admin";
 import { type Report, violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
 

@@ -1,6 +1,6 @@
+import type { CommandRunner } from "@vivarium/admin";
 import type { InProcessNetwork, Logger, MemoryBudget } from "@vivarium/core/runtime";
 import type { Gateway } from "@vivarium/gateway";
-import type { CommandRunner } from "@vivarium/server/internal/admin";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { reachableAt } from "../server/local-address.ts";

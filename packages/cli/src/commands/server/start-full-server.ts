@@ -1,6 +1,6 @@
+import type { Admin } from "@vivarium/admin";
 import { zxidHex } from "@vivarium/core/protocol";
 import { InProcessNetwork, type LogFields, NodeClock } from "@vivarium/core/runtime";
-import type { Admin } from "@vivarium/server/internal/admin";
 import type { ServerStatus } from "@vivarium/server/internal/service";
 import { type StartServerOptions, startServer } from "@vivarium/server/internal/startup";
 import { watchLastBackup } from "../backup/watch-last-backup.ts";
@@ -16,8 +16,7 @@ export const startFullServer: StartServer = async ({ config, logger, ...hooks })
   let admin: Admin | undefined;
   const onCreated: StartServerOptions["onCreated"] = async (server, traffic) => {
     hooks.onCreated?.(() => describeServer(server.status()));
-    if (config.isMonitored)
-      admin = await (await import("@vivarium/server/internal/admin")).openAdmin(server, logger, traffic);
+    if (config.isMonitored) admin = await (await import("@vivarium/admin")).openAdmin(server, logger, traffic);
   };
   try {
     const inProcessNetwork = new InProcessNetwork(new NodeClock());

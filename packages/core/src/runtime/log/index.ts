@@ -15,3 +15,4 @@ export {
   logLevels,
   silentLogger,
 } from "./logger.ts";
+export { adaptUserLogger } from "./user-logger.ts";

@@ -1,7 +1,7 @@
 import { utf8Length } from "@vivarium/core/jute";
 import { type ACL, type ClientInfo, ErrorCode, type Id, MAX_ACL_BYTES } from "@vivarium/core/protocol";
+import type { AuthContext, AuthId, AuthProvider, AuthResult } from "../../plugin-api/index.ts";
 import type { WorkMeter } from "../work-meter.ts";
-import type { AuthContext, AuthProvider, AuthResult } from "./auth-provider.ts";
 import { EnsembleProvider, type NameCheck } from "./ensemble-provider.ts";
 import { Grants, isAnyone } from "./grants.ts";
 import type { Roles } from "./roles.ts";
@@ -37,7 +37,7 @@ export class AuthRegistry {
    * Returns the IDs that an auth packet establishes, or undefined for AUTHFAILED. Null data fails for schemes that need
    * a secret.
    */
-  authenticate(scheme: string | null, auth: Uint8Array | null, context: AuthContext): Id[] | undefined {
+  authenticate(scheme: string | null, auth: Uint8Array | null, context: AuthContext): AuthId[] | undefined {
     const provider = scheme === null ? undefined : this.#providers.get(scheme);
     if (auth === null && provider?.isAuthenticated) return undefined;
     return provider?.authenticate(auth ?? NO_DATA, context);

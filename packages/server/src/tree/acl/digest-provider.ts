@@ -1,6 +1,5 @@
 import { utf8Length, utf8Read, utf8Write } from "@vivarium/core/jute";
-import type { Id } from "@vivarium/core/protocol";
-import type { AuthProvider } from "./auth-provider.ts";
+import type { AuthId, AuthProvider } from "../../plugin-api/index.ts";
 
 export interface DigestProviderOptions {
   /** Returns a hash in Base64: SHA-1, or the algorithm in `zookeeper.DigestAuthenticationProvider.digestAlg`. */
@@ -27,7 +26,7 @@ export class DigestProvider implements AuthProvider {
     this.#superDigest = options.superDigest;
   }
 
-  authenticate(auth: Uint8Array): Id[] {
+  authenticate(auth: Uint8Array): AuthId[] {
     const id = this.digest(utf8Read(auth, 0, auth.length));
     const userId = { scheme: this.scheme, id };
     return timingSafeEquals(id, this.#superDigest ?? "") ? [{ scheme: "super", id: "" }, userId] : [userId];

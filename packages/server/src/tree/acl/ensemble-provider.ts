@@ -1,6 +1,5 @@
 import { utf8Read } from "@vivarium/core/jute";
-import type { Id } from "@vivarium/core/protocol";
-import type { AuthProvider } from "./auth-provider.ts";
+import type { AuthId, AuthProvider } from "../../plugin-api/index.ts";
 
 export type NameCheck = "success" | "fail" | "skip";
 
@@ -30,7 +29,7 @@ export class EnsembleProvider implements AuthProvider {
     return this.#names.has(utf8Read(auth, 0, auth.length)) ? "success" : "fail";
   }
 
-  authenticate(): Id[] {
+  authenticate(): AuthId[] {
     return [];
   }
 

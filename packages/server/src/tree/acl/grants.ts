@@ -1,6 +1,6 @@
 import type { ACL, Id } from "@vivarium/core/protocol";
+import type { AuthProvider } from "../../plugin-api/index.ts";
 import type { WorkMeter } from "../work-meter.ts";
-import type { AuthProvider } from "./auth-provider.ts";
 
 /** An ACL with more entries than this keeps its index for its lifetime. */
 export const LONG_ACL_ENTRIES = 16;

@@ -1,6 +1,5 @@
 import { utf8Read } from "@vivarium/core/jute";
-import type { Id } from "@vivarium/core/protocol";
-import type { AuthContext, AuthProvider } from "./auth-provider.ts";
+import type { AuthContext, AuthId, AuthProvider } from "../../plugin-api/index.ts";
 
 const KEY_PATH = "/key";
 const MAX = 2 ** 31;
@@ -17,7 +16,7 @@ export class KeyProvider implements AuthProvider {
   readonly isAuthenticated = true;
   readonly isLiteral = true;
 
-  authenticate(auth: Uint8Array, { dataOf }: AuthContext): Id[] | undefined {
+  authenticate(auth: Uint8Array, { dataOf }: AuthContext): AuthId[] | undefined {
     const data = dataOf?.(KEY_PATH);
     if (data === undefined || data === null) return [{ scheme: this.scheme, id: "" }];
     const id = utf8Read(data, 0, data.length);

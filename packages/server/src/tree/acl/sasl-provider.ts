@@ -1,4 +1,4 @@
-import type { AuthProvider } from "./auth-provider.ts";
+import type { AuthProvider } from "../../plugin-api/index.ts";
 
 export interface SaslProviderOptions {
   /** Whether `text` is a valid SASL user name. */

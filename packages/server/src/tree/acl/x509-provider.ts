@@ -1,5 +1,4 @@
-import type { Id } from "@vivarium/core/protocol";
-import type { AuthContext, AuthProvider, CertificateNames } from "./auth-provider.ts";
+import type { AuthContext, AuthId, AuthProvider, CertificateNames } from "../../plugin-api/index.ts";
 import { isDistinguishedName } from "./distinguished-name.ts";
 
 /** Selects the subject alternative name, and the part of it, to use as the ID. */
@@ -35,12 +34,12 @@ export class X509Provider implements AuthProvider {
     this.#options = options;
   }
 
-  authenticate(_auth: Uint8Array, { certificate }: AuthContext): Id[] | undefined {
+  authenticate(_auth: Uint8Array, { certificate }: AuthContext): AuthId[] | undefined {
     return certificate ? this.idsOf(certificate) : undefined;
   }
 
   /** Returns the identities of a trusted certificate, or undefined if it has no name that can serve as its ID. */
-  idsOf(certificate: CertificateNames): Id[] | undefined {
+  idsOf(certificate: CertificateNames): AuthId[] | undefined {
     const { superUser, alternativeName } = this.#options;
     const id = alternativeName === null ? certificate.subject : idInNames(certificate, alternativeName);
     if (id === undefined) return undefined;

@@ -4,12 +4,13 @@ import { Agent, request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type Admin, openAdmin } from "@vivarium/admin";
 import { errorName } from "@vivarium/core/protocol";
 import { createLogger, NodeNetwork, textFormat } from "@vivarium/core/runtime";
 import { type Gateway, openGateway } from "@vivarium/gateway";
-import { type RunningServer, startServer } from "@vivarium/server";
-import { type Admin, openAdmin } from "@vivarium/server/internal/admin";
 import { parseConfig } from "@vivarium/server/internal/config";
+import type { RunningServer } from "@vivarium/server/internal/service";
+import { startServer } from "@vivarium/server/internal/startup";
 import { auth, getData, RawClient, type Request } from "@vivarium/test-support";
 import { freePorts } from "@vivarium/test-support/processes";
 

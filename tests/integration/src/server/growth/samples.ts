@@ -2,10 +2,11 @@
  * One small request of every type and for every route. They refer to the znode /t and its child /t/a. The digit 7 is
  * replaced by a counter when a part is repeated.
  */
+
+import { allCommands } from "@vivarium/admin";
 import { type Codec, encode } from "@vivarium/core/jute";
 import * as protocol from "@vivarium/core/protocol";
 import { ExtendedOp, OpCode, opName } from "@vivarium/core/protocol";
-import { allCommands } from "@vivarium/server/internal/admin";
 import { fourLetterWords } from "@vivarium/server/internal/config";
 import * as requests from "@vivarium/test-support";
 import type { GrowthRig, Outcome } from "./growth-rig.ts";

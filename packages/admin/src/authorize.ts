@@ -1,0 +1,172 @@
+/**
+ * The only place where admin commands are authorized. A command's requirements follow from its `access` declaration,
+ * whichever alias, HTTP method or port it was called by:
+ *
+ * - `origin: "vivarium"`: the caller needs all permissions on /, granted by an ACL entry other than world:anyone.
+ * - `exposes: "data"`, or `changes: "service"` or `"data"`: the caller needs all permissions on /.
+ * - `exposes: "sessions"` or `changes: "counters"`: the caller must authenticate if the server requires authentication,
+ *   as it must for the commands above.
+ * - Any other command is public.
+ */
+
+import { type Id, Perms } from "@vivarium/core/protocol";
+import type { PeerCertificate } from "@vivarium/core/runtime";
+import { requiredSchemes } from "@vivarium/server/internal/auth";
+import type { ServerConfig } from "@vivarium/server/internal/config";
+import type { ServerInService } from "@vivarium/server/internal/service";
+import { type Access, type Authorized, type CommandResponse, errorResponse } from "./commands/command.ts";
+
+/**
+ * The caller of a command. For a request through the gateway, this is the gateway's HTTP client, never the gateway
+ * itself.
+ */
+export interface Caller {
+  readonly address: string;
+  /** The client certificate that TLS has verified. */
+  readonly certificate: PeerCertificate | null;
+  /** The contents of an equivalent auth packet. `auth` is missing for schemes that need no secret, such as `ip`. */
+  readonly credentials: { readonly scheme: string; readonly auth?: string | undefined } | undefined;
+  /** How the request arrived: on the admin port, or through the HTTP gateway in this server's process. */
+  readonly via: "admin port" | "gateway";
+  /** The request's `Host`, if it is not a known name of this server. Such a request may come from DNS rebinding. */
+  readonly unknownHost?: string | undefined;
+}
+
+/**
+ * Decides whether a caller may run a command. Returns the caller's identities if so, and otherwise the error response.
+ * @param server null while the server is not serving requests; only commands that need no identity are then authorized
+ */
+export async function authorize(
+  { name, access }: { readonly name: string; readonly access: Access },
+  caller: Caller,
+  { server, config }: { readonly server: ServerInService | null; readonly config: ServerConfig },
+): Promise<Authorized | CommandResponse> {
+  const isPrivileged = isForAdministrators(access);
+  const required = isPrivileged || config.enforceAuthCommands ? requiredSchemes(config) : null;
+  if (!isPrivileged && (required === null || isPublic(access))) return { ids: [] };
+  if (server === null) return errorResponse(200, NOT_SERVING);
+
+  const ids = await idsOf(server, caller);
+  if (ids === undefined) return errorResponse(401, "Not authenticated");
+  if (required !== null && !meetsRequirement(ids, required))
+    return errorResponse(401, authenticationRequired(required));
+  if (!isPrivileged) return { ids };
+
+  const isFilteredForCaller = caller.via === "gateway" && access.filtersByAcl === true;
+  const refusal = isFilteredForCaller ? undefined : refuseNonAdministrator(server, access, caller, ids);
+  if (refusal !== undefined) return refusal;
+  const isAllowedBackup = access.isForBackups === true && config.adminAllowsSuperuserBackup && isSuperuser(ids);
+  if (access.exposes === "data" && !config.adminSnapshotEnabled && !isAllowedBackup)
+    return errorResponse(503, "admin.snapshot.enabled is false");
+  if (access.changes === "data" && !config.adminRestoreEnabled)
+    return errorResponse(503, "admin.restore.enabled is false");
+  server.audit?.recordAdminCommand(name, ids, caller.address);
+  return { ids };
+}
+
+export const NOT_SERVING = "This ZooKeeper instance is not currently serving requests";
+
+/** Whether a command needs all permissions on the root node. */
+export function isForAdministrators({ origin, exposes, changes }: Access): boolean {
+  return origin === "vivarium" || exposes === "data" || changes === "service" || changes === "data";
+}
+
+/**
+ * Whether a command is available without authentication. Health checks and monitoring have no credentials, so status
+ * commands stay public even if the server requires authentication.
+ */
+function isPublic({ exposes, changes }: Access): boolean {
+  return exposes !== "sessions" && changes === "nothing";
+}
+
+/**
+ * Whether the caller has authenticated with one of the required schemes. The superuser always passes, because SASL is
+ * not available over HTTP and the server has checked the superuser's password or certificate against the configuration.
+ * The `ip` scheme is always satisfied, as on the client port.
+ */
+function meetsRequirement(ids: readonly Id[], required: ReadonlySet<string>): boolean {
+  return required.has("ip") || isSuperuser(ids) || ids.some(({ scheme }) => required.has(scheme ?? ""));
+}
+
+function authenticationRequired(required: ReadonlySet<string>): string {
+  const schemes = [...required].filter((scheme) => scheme !== "sasl");
+  const others = schemes.length === 0 ? "HTTP cannot carry SASL" : `or use the scheme ${schemes.join(" or ")}`;
+  return `This server requires authentication: send the credentials of the superuser (DigestAuthenticationProvider.superDigest; ${others})`;
+}
+
+function refuseNonAdministrator(
+  server: ServerInService,
+  { origin }: Access,
+  { via, credentials, unknownHost }: Caller,
+  ids: readonly Id[],
+): CommandResponse | undefined {
+  if (via === "admin port" && credentials === undefined)
+    return errorResponse(401, "Auth info is missing for the command");
+  if (isSuperuser(ids)) return undefined;
+  const { auth, tree } = server;
+  // These commands bypass roles, so only a caller that roles do not restrict may run them.
+  if (tree.roles !== null && !auth.isExemptFromRoles(ids)) return errorResponse(403, "Not authorized");
+  const acl = tree.acls.get(tree.nodes.aclId(tree.nodes.findPath("/")));
+  const isAdministrator = (grants: (permission: number) => boolean) => ALL_PERMISSIONS.every(grants);
+  if (!isAdministrator((permission) => auth.checkACL(acl, permission, ids)))
+    return errorResponse(403, "Not authorized");
+
+  /**
+   * Whether the root's ACL explicitly grants all permissions to these identities. Unlike `checkACL`, this ignores
+   * world:anyone, an empty ACL and skipACL.
+   */
+  const isNamedByAcl = (candidates: readonly Id[]) =>
+    isAdministrator((permission) =>
+      acl.some(
+        ({ perms, id }) => (perms & permission) !== 0 && candidates.some((callerId) => matches(server, callerId, id)),
+      ),
+    );
+  if (origin === "vivarium" && !isNamedByAcl(ids)) return errorResponse(403, WORLD_ACL_DENIED_MESSAGE);
+  // In a DNS rebinding attack, the page connects from the browser's address but has no credentials, so ignore `ip`
+  // identities.
+  if (unknownHost !== undefined && !isNamedByAcl(ids.filter(({ scheme }) => scheme !== "ip"))) {
+    const advice = "send the credentials of an administrator, or add the name to http.allowedHosts";
+    return errorResponse(403, `Not authorized: ${unknownHost} is not a known name of this server; ${advice}`);
+  }
+  return undefined;
+}
+
+const ALL_PERMISSIONS = [Perms.READ, Perms.WRITE, Perms.CREATE, Perms.DELETE, Perms.ADMIN];
+
+const WORLD_ACL_DENIED_MESSAGE =
+  "Not authorized: world:anyone does not count for this command. It needs the superuser (DigestAuthenticationProvider.superDigest), or an identity that the ACL of / names with all permissions; see docs/operations/server.md#create-a-superuser";
+
+const isSuperuser = (ids: readonly Id[]): boolean => ids.some(({ scheme }) => scheme === "super");
+
+function matches({ auth }: ServerInService, callerId: Id, entry: Id): boolean {
+  if (callerId.scheme !== entry.scheme || callerId.id === null || entry.id === null) return false;
+  return auth.provider(callerId.scheme ?? "")?.matches(callerId.id, entry.id) === true;
+}
+
+/**
+ * Returns the identities of a caller. On the admin port, a caller has only the identities of its `Authorization`
+ * header, as in Apache ZooKeeper. Through the gateway, it also has the identities of its address and certificate, as on
+ * the client port.
+ *
+ * @returns undefined if the credentials are invalid
+ */
+async function idsOf(server: ServerInService, caller: Caller): Promise<readonly Id[] | undefined> {
+  const { credentials, certificate } = caller;
+  const ids = credentials === undefined ? [] : await authenticate(server, credentials, caller);
+  if (ids === undefined || caller.via === "admin port") return ids;
+  const schemes = certificate === null ? ["ip"] : ["ip", server.config.sslAuthProvider];
+  const implicit = await Promise.all(schemes.map((scheme) => authenticate(server, { scheme }, caller)));
+  return [...implicit.flatMap((schemeIds) => schemeIds ?? []), ...ids];
+}
+
+async function authenticate(
+  server: ServerInService,
+  { scheme, auth }: NonNullable<Caller["credentials"]>,
+  { address, certificate }: Caller,
+): Promise<readonly Id[] | undefined> {
+  const context = { remoteAddress: address, certificate };
+  const bytes = auth !== undefined || certificate !== null ? new TextEncoder().encode(auth) : null;
+  const pending = server.auth.authenticateAsync(scheme, bytes, context)?.catch(() => undefined);
+  const ids = pending === undefined ? server.auth.authenticate(scheme, bytes, context) : (await pending)?.ids;
+  return ids === undefined || ids.length === 0 ? undefined : ids;
+}
