@@ -8,7 +8,7 @@ const zk = await connect(process.argv[2] ?? "127.0.0.1:2181");
 await zk.ensurePath("/report");
 await new Mutex(zk, "/locks/report").run(async (lock) => {
   // The server applies this write only if the process still holds the lock.
-  await lock.guard((tx) => tx.setData("/report", `written by process ${process.pid}`));
+  await lock.guard((tx) => tx.setData("/report", `by ${process.pid}`));
   console.log(`wrote the report with fencing token ${lock.token}`);
 });
 await zk.close();

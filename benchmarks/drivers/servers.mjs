@@ -14,16 +14,15 @@ import {
   drawPlot,
   failoverSuites,
   goalRows,
-  headlineRuns,
-  headlineTable,
+  headlineSection,
   incidentTable,
-  operatorTable,
+  originWithCaveats,
   otherRows,
   parseRuns,
   plots,
   projectionTable,
   ResultsCollector,
-  readmeTable,
+  readmeSection,
   replaceBetweenMarks,
   resultsText,
   rowsOfRuns,
@@ -255,12 +254,12 @@ function writeDocs(runs) {
   const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !key.startsWith("turn."));
   const isEtcd = (row) => row.peer?.role === "etcd";
   const incidents = incidentTable(runs, failoverSuites) || "The published runs do not include the incidents.";
-  const mainRuns = headlineRuns(runs);
-  writeSections(join(root, "README.md"), { operators: operatorTable(runs), headline: readmeTable(runs) });
+  const incidentKeys = runs.flatMap(({ metrics }) => Object.keys(metrics)).filter(isIncident);
+  writeSections(join(root, "README.md"), { headline: readmeSection(runs) });
   writeSections(join(docs, "reference", "performance.md"), {
-    headline: `${headlineTable(mainRuns)}\n\n${runsWithCaveats(mainRuns)}`,
-    incidents: `${incidents}\n\n${runsWithCaveats(runs.filter(({ metrics }) => Object.keys(metrics).some(isIncident)))}`,
-    plots: writePlots(mainRuns).join("\n\n"),
+    headline: headlineSection(runs),
+    incidents: `${incidents}\n\n${originWithCaveats(runs, incidentKeys)}`,
+    plots: writePlots(runs).join("\n\n"),
   });
   writeSections(join(root, "benchmarks", "results.md"), {
     runs: runsWithCaveats(runs),

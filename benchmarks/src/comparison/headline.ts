@@ -1,6 +1,6 @@
 /** The tables of main results, and the projection to more cores. */
 import type { Results } from "./results.ts";
-import { columnNames, rowsOfRuns } from "./runs.ts";
+import { columnNames, describeOrigin, originWithCaveats, rowsOfRuns } from "./runs.ts";
 import { comparedRow, plainRow, type Row } from "./summary.ts";
 import { amount, markdownTable } from "./table.ts";
 
@@ -30,32 +30,18 @@ const HEADLINES: Headlines = [
   ["storm"],
   ["memory.peak"],
   ["restart", "Restart with those znodes"],
-  ["large.memory"],
-  ["large.restart"],
 ];
-const OPERATOR_HEADLINES: Headlines = [
-  [
-    "failover.killed.idle.disconnected",
-    "The leader is killed: idle clients of the followers that are disconnected, of 24",
-  ],
-  ["failover.killed.writing.median", "The leader is killed: median pause of the followers' writers"],
-  ["failover.hung.writing.median", "The leader hangs: median pause of the followers' writers"],
-  ["failover.hung.writing.longest", "The leader hangs: longest pause of those writers"],
-  [
-    "failover.paused.writing.disconnected",
-    "The leader pauses for 3 s: writers of the followers that are disconnected, of 24",
-  ],
-  ["zones.2ms.write", "Latency of a write through a follower, across zones (2 ms round trip)"],
-  ["zones.60ms.write", "The same across regions (60 ms round trip)"],
-];
+/** Includes a workload and an incident in which Apache ZooKeeper does better, so that the selection is fair. */
 const README_HEADLINES: Headlines = [
+  ["failover.killed.writing.median", "The leader is killed: median pause of the followers' writers"],
+  ["failover.hung.writing.median", "The leader hangs: the same pause"],
+  ["failover.throttled.writing.median", "The leader is short of CPU: the same pause"],
   ["sequential.leader", "One write at a time, through the leader"],
-  ["sequential.follower", "One write at a time, through a follower"],
-  ["ensemble.500.reads", "Reads: 500 connections, one request in flight each"],
-  ["ensemble.500.writes", "Writes: the same connections"],
-  ["ensemble.reads", "Pipelined reads: 30 connections, 20 requests in flight each"],
-  ["ensemble.writes", "Pipelined writes: the same connections"],
-  ["ensemble.memory", "Memory of each server after that load"],
+  ["zones.2ms.write", "One write at a time, through a follower in another zone (emulated 2 ms round trip)"],
+  ["ensemble.500.reads", "Reads from 500 connections, one request in flight each"],
+  ["ensemble.500.writes", "Writes from those connections"],
+  ["connections.500.writes", "The same writes on a standalone server"],
+  ["ensemble.memory", "Memory of each server after a load"],
 ];
 const PROJECTED_CORES = 8;
 
@@ -63,7 +49,6 @@ const threeDigits = (value: number): string => Number(value.toPrecision(3)).toLo
 const SUFFIXES: Readonly<Record<string, string>> = { "ops/s": "/s", "%": "%", "×": "" };
 const withUnit = (value: number, unit: string): string => `${threeDigits(value)}${SUFFIXES[unit] ?? ` ${unit}`}`;
 const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
-const runColumn = (runs: readonly Results[]): string[] => (runs.length > 1 ? ["Run"] : []);
 
 const findRow = (runs: readonly Results[], rowOf: (results: Results) => Row | undefined): Row | undefined =>
   rowsOfRuns(runs, (results) => [rowOf(results) ?? []].flat()).at(-1);
@@ -72,46 +57,40 @@ const ownRow = (runs: readonly Results[], key: string): Row | undefined =>
 const againstBaseline = (runs: readonly Results[], key: string): Row | undefined =>
   findRow(runs, (results) => comparedRow(results, key, "baseline"));
 
-/** Returns the runs that contribute a main result or a plot. */
-export const headlineRuns = (runs: readonly Results[]): Results[] =>
-  runs.filter(({ metrics, lines }) => lines.length > 0 || HEADLINES.some(([key]) => key in metrics));
+const keysOf = (headlines: Headlines): string[] => headlines.map(([key]) => key);
 
 /** Returns the cells of the medians. It leaves out the metrics that were not measured on Vivarium. */
 function cellsOf(runs: readonly Results[], headlines: Headlines): string[][] {
   return headlines.flatMap(([key, title]) => {
     const row = againstBaseline(runs, key) ?? ownRow(runs, key);
     if (row === undefined) return [];
-    const { candidate, peer, ratio, unit, run = "" } = row;
+    const { candidate, peer, ratio, unit } = row;
     const comparison =
       peer === undefined || ratio === undefined
         ? ["Not measured", ""]
         : [withUnit(peer.spread.median, unit), `${amount(ratio.median)}×`];
-    return [[title ?? capitalized(row.title), withUnit(candidate.median, unit), ...comparison, run]];
+    return [[title ?? capitalized(row.title), withUnit(candidate.median, unit), ...comparison]];
   });
 }
 
-/** Formats the main results. */
-export function headlineTable(runs: readonly Results[]): string {
+/** Formats the main results for the performance page, followed by their origin. */
+export function headlineSection(runs: readonly Results[]): string {
   const { candidate, baseline } = columnNames(runs);
-  return markdownTable(["Workload", candidate, baseline, "Ratio", ...runColumn(runs)], cellsOf(runs, HEADLINES));
+  const table = markdownTable(["Workload", candidate, baseline, "Ratio"], cellsOf(runs, HEADLINES));
+  return `${table}\n\n${originWithCaveats(runs, keysOf(HEADLINES))}`;
 }
 
-/** Formats the results for three servers that the README shows. */
-export function readmeTable(runs: readonly Results[]): string {
+/** Formats the README's table, followed by its conditions. */
+export function readmeSection(runs: readonly Results[]): string {
   const { candidate, baseline } = columnNames(runs);
-  return markdownTable(["Three servers", candidate, baseline, "Ratio"], cellsOf(runs, README_HEADLINES));
-}
-
-/** Formats the results with which the README begins. Its rates are of one request at a time, and are shown as latencies. */
-export function operatorTable(runs: readonly Results[]): string {
-  const { candidate, baseline } = columnNames(runs);
-  const body = OPERATOR_HEADLINES.flatMap(([key, title = key]) => {
-    const row = againstBaseline(runs, key);
-    if (row?.peer === undefined) return [];
-    const format = (value: number) => (row.unit === "ops/s" ? withUnit(1000 / value, "ms") : withUnit(value, row.unit));
-    return [[title, format(row.candidate.median), format(row.peer.spread.median)]];
-  });
-  return markdownTable(["Three servers", candidate, baseline], body);
+  const table = markdownTable(["Three servers, unless noted", candidate, baseline], cellsOf(runs, README_HEADLINES));
+  const conditions = [
+    `Measured in ${describeOrigin(runs, keysOf(README_HEADLINES))}, on one small machine whose speed varies by 30%,`,
+    "with values of 1 KiB, no TLS, every write synced to disk, and for the pauses",
+    "[`fastFailover`](docs/operations/failure-detection.md#fast-failover), which the container image and the Helm chart turn on",
+    "but your own `zoo.cfg` must set.",
+  ];
+  return `${table}\n\n${conditions.join("\n")}`;
 }
 
 /** A number of cores, and the CPU time per request of the work that is spread over them. */
@@ -147,5 +126,5 @@ export function projectionTable(runs: readonly Results[]): string {
   }
   if (body.length === 0) return "The published results do not include the CPU time per read.";
   const head = ["Server", "Cores / measured CPU time per read", `Projected limit on ${PROJECTED_CORES} cores`];
-  return markdownTable([...head, ...runColumn(runs)], body);
+  return markdownTable([...head, ...(runs.length > 1 ? ["Run"] : [])], body);
 }

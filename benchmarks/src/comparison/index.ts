@@ -1,13 +1,13 @@
 // The comparison with Apache ZooKeeper: benchmark suites, result tables and plots.
 
-export { headlineRuns, headlineTable, operatorTable, projectionTable, readmeTable } from "./headline.ts";
+export { headlineSection, projectionTable, readmeSection } from "./headline.ts";
 export { incidentTable } from "./incident-table.ts";
 export { replaceBetweenMarks } from "./page.ts";
 export { comparePaired } from "./paired.ts";
 export { drawCurves, drawPlot, plots } from "./plots.ts";
 export { type Results, ResultsCollector, resultsText } from "./results.ts";
 export { type Plan, runSuites } from "./run-suites.ts";
-export { columnNames, combineRuns, describeRuns, parseRuns, rowsOfRuns, runsText } from "./runs.ts";
+export { columnNames, combineRuns, describeRuns, originWithCaveats, parseRuns, rowsOfRuns, runsText } from "./runs.ts";
 export { stallReader } from "./stall-reader.ts";
 export { type Suite, scales } from "./suite.ts";
 export { failoverSuites } from "./suites/failover.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { microseconds, milliseconds, opsPerSecond } from "../../../packages/cli/dist/load-generator/index.js";
-import { headlineRuns, headlineTable, operatorTable, projectionTable } from "./headline.ts";
+import { microseconds } from "../../../packages/cli/dist/load-generator/index.js";
+import { headlineSection, projectionTable, readmeSection } from "./headline.ts";
 import { type Results, ResultsCollector, resultsText } from "./results.ts";
 import { combineRuns, describeRuns, parseRuns, rowsOfRuns, runsText } from "./runs.ts";
 import { scales } from "./suite.ts";
@@ -30,11 +30,13 @@ const older = runOf(
 );
 const newer = runOf("new", ["speed", "candidate", "reads", 900], ["speed", "baseline", "reads", 300]);
 
-test("a suite of a later run replaces the earlier results, and each row names its run", () => {
+const headlineCells = (runs: readonly Results[]) => cellsOf(headlineSection(runs).split("\n\n")[0] ?? "");
+
+test("a suite of a later run replaces the earlier results", () => {
   const runs = combineRuns([older, newer]);
-  assert.deepEqual(cellsOf(headlineTable(runs)), [
-    ["Three servers, pipelined writes: 30 × 20", "12,300 µs", "10,000 µs", "1.23×", "A"],
-    ["Pipelined reads: 50 × 20", "900 µs", "300 µs", "3.00×", "B"],
+  assert.deepEqual(headlineCells(runs), [
+    ["Three servers, pipelined writes: 30 × 20", "12,300 µs", "10,000 µs", "1.23×"],
+    ["Pipelined reads: 50 × 20", "900 µs", "300 µs", "3.00×"],
   ]);
   assert.match(
     describeRuns(runs),
@@ -47,10 +49,27 @@ test("a suite of a later run replaces the earlier results, and each row names it
   assert.deepEqual(combineRuns([newer, older]), [older]);
 });
 
-test("the summary leaves out a run that has no main result and no plot", () => {
-  const details = runOf("details", ["multi", "candidate", "multi", 100]);
-  const plotted: Results = { ...details, lines: [{ role: "candidate", plot: "window", name: "reads", points: [] }] };
-  assert.deepEqual(headlineRuns([newer, details, plotted]), [newer, plotted]);
+const main = runOf("new", ["ensemble", "candidate", "ensemble.500.reads", 1], ["multi", "candidate", "multi", 1]);
+const zones = runOf("old", ["zones", "candidate", "zones.2ms.write", 1]);
+const large = runOf("old", ["large", "candidate", "large.memory", 1]);
+const on = (run: Results, date: string, node: string): Results => ({ ...run, date, machine: `m, Node.js ${node}` });
+
+for (const [earlier, origin] of [
+  [large, "one run (2026-01-03, Node.js 24.1.0)"],
+  [zones, "2 runs of different builds (2026-01-01 to 2026-01-03, Node.js 20.1.0, Node.js 24.1.0)"],
+  [{ ...zones, commit: "new" }, "2 runs (2026-01-01 to 2026-01-03, Node.js 20.1.0, Node.js 24.1.0)"],
+] as const) {
+  test(`the README and the performance page count only the runs of their rows: ${origin}`, () => {
+    const runs = [on(earlier, "2026-01-01", "20.1.0"), on(main, "2026-01-03", "24.1.0")];
+    for (const section of [readmeSection(runs), headlineSection(runs)]) {
+      assert.ok(section.includes(origin), section);
+      assert.doesNotMatch(section, /commit|\| Run/);
+    }
+  });
+}
+
+test("the performance page has only the caveats of the suites that it shows", () => {
+  assert.deepEqual(headlineSection([large, main]).match(/^- .*/gm), ["- new ensemble"]);
 });
 
 for (const [rounds, expected] of [
@@ -87,29 +106,7 @@ test("a ratio never compares values from different runs", () => {
     rows.filter(({ key }) => key === "reads").map(({ run, ratio }) => [run, ratio]),
     [["B", undefined]],
   );
-  assert.deepEqual(cellsOf(headlineTable(runs))[1], ["Pipelined reads: 50 × 20", "900 µs", "Not measured", "", "B"]);
-});
-
-test("the table for operators shows a rate as a latency, and only what was measured on both servers", () => {
-  const targets = (["candidate", "baseline"] as const).map((role) => ({ role, name: role }));
-  const about = { date: "2026-01-02", machine: "m", commit: "c", scale: scales.quick };
-  const collector = new ResultsCollector(about, targets);
-  for (const [role, metric] of [
-    ["candidate", milliseconds("failover.killed.writing.median", "", 90)],
-    ["candidate", milliseconds("failover.hung.writing.median", "", 2000)],
-    ["baseline", milliseconds("failover.hung.writing.median", "", 10_000)],
-    ["candidate", opsPerSecond("zones.2ms.write", "", 400)],
-    ["baseline", opsPerSecond("zones.2ms.write", "", 125)],
-  ] as const) {
-    collector.record({ suite: "suite", role, round: 1 }, metric);
-  }
-  assert.deepEqual(
-    cellsOf(operatorTable([collector.results])).map(([, ...values]) => values),
-    [
-      ["2,000 ms", "10,000 ms"],
-      ["2.5 ms", "8 ms"],
-    ],
-  );
+  assert.deepEqual(headlineCells(runs)[1], ["Pipelined reads: 50 × 20", "900 µs", "Not measured", ""]);
 });
 
 test("a metric has one row for each target with which it is compared", () => {

@@ -1,6 +1,6 @@
 /**
- * Publishes the results of several runs together. The runs stay separate: each row is computed from one run and names
- * it, so a ratio never compares values from different runs.
+ * Publishes the results of several runs together. The runs stay separate: each row is computed from one run, so a ratio
+ * never compares values from different runs. Only the detailed results name each row's run and commit.
  */
 import { type Results, resultsText } from "./results.ts";
 import type { Row } from "./summary.ts";
@@ -69,6 +69,42 @@ export function describeRuns(runs: readonly Results[]): string {
       (results, index) => `- Run ${letterOf(index)}: ${describeRun(results)} Suites: ${suitesOf(results).join(", ")}.`,
     )
     .join("\n");
+}
+
+/** Returns the runs that measured any of the metrics, each with only the suites of those metrics. */
+function runsWithMetrics(runs: readonly Results[], keys: readonly string[]): Results[] {
+  return runs.flatMap((results) => {
+    const wanted = keys.flatMap((key) => results.metrics[key]?.suite ?? []);
+    const others = suitesOf(results).filter((suite) => !wanted.includes(suite));
+    return wanted.length === 0 ? [] : [withoutSuites(results, others)];
+  });
+}
+
+const distinct = (values: readonly string[]): string[] => [...new Set(values)].sort();
+
+/** Says how many runs measured the metrics, when, and on which Node.js: "one run (2026-01-02, Node.js 24.1.0)". */
+export function describeOrigin(allRuns: readonly Results[], keys: readonly string[]): string {
+  const runs = runsWithMetrics(allRuns, keys);
+  const days = distinct(runs.map(({ date }) => date.slice(0, 10)));
+  const period = days.length > 1 ? [`${days[0]} to ${days.at(-1)}`] : days;
+  const runtimes = distinct(runs.flatMap(({ machine }) => /Node\.js \S+/.exec(machine)?.[0] ?? []));
+  const builds = distinct(runs.map(({ commit }) => commit)).length > 1 ? " of different builds" : "";
+  const count = runs.length === 1 ? "one run" : `${runs.length} runs${builds}`;
+  return `${count} (${[...period, ...runtimes].join(", ")})`;
+}
+
+/** Formats the origin of a table on the performance page, and the caveats of its suites. */
+export function originWithCaveats(allRuns: readonly Results[], keys: readonly string[]): string {
+  const runs = runsWithMetrics(allRuns, keys);
+  const [first, ...others] = runs;
+  if (first === undefined) return "";
+  const details =
+    others.length === 0
+      ? `It has ${describeRounds(first)}, on ${first.machine.replace(/, Node\.js \S+/, "")}.`
+      : "Each row compares values from one run, which the [detailed results](../../benchmarks/results.md#runs) name.";
+  const caveats = runs.flatMap(({ remarks }) => remarks.map(({ text }) => `- ${text}`));
+  const origin = `These results are from ${describeOrigin(runs, keys)}.\n${details}`;
+  return caveats.length === 0 ? origin : `${origin} Caveats:\n\n${caveats.join("\n")}`;
 }
 
 /** Returns the headings of the two value columns. If the runs used different releases of Apache, it names none. */

@@ -31,7 +31,10 @@ for (const { name, output } of examples) {
   });
 }
 
-test("the README contains examples/lock.mjs verbatim", () => {
-  const code = readFileSync(join(root, "examples", "lock.mjs"), "utf8").replace(/^(\/\/.*\n)+/, "");
-  assert.ok(readFileSync(join(root, "README.md"), "utf8").includes(code));
-});
+for (const page of ["README.md", "docs/index.md"]) {
+  test(`${page} contains examples/lock.mjs verbatim`, () => {
+    const code = readFileSync(join(root, "examples", "lock.mjs"), "utf8").replace(/^(\/\/.*\n)+/, "");
+    assert.ok(readFileSync(join(root, page), "utf8").includes(code));
+    assert.doesNotMatch(code, /.{81}/, "a line is wider than 80 columns");
+  });
+}
