@@ -22,7 +22,7 @@ function* sectionsOf(file, html) {
     headings.length = level - 1;
     if (isApi && API_BOILERPLATE.test(title)) continue;
     headings.push(title);
-    const firstCells = body.match(/<tr>\s*<td><code.*?<\/code>/g) ?? [];
+    const firstCells = body.match(/<tr>\s*<td><code.*?<\/code>(, <code.*?<\/code>)*/g) ?? [];
     // VitePress passes on only `text`, so it carries both fields to extractField().
     const text = { text: textOf(body), names: textOf(firstCells.join("")) };
     yield { anchor, titles: headings.filter(Boolean), text };

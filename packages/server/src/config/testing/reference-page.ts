@@ -1,7 +1,7 @@
 // Renders the settings table as docs/reference/configuration.md, for scripts/docs/configuration-page.mjs and its test.
 
 import { isOwn, type Setting } from "../setting.ts";
-import { ignoredSettings, settingPatterns, settingsByArea } from "../settings.ts";
+import { allSettings, ignoredSettings, settingPatterns, settingsByArea } from "../settings.ts";
 import { byFeature, description } from "../settings-help.ts";
 
 /** The settings that most deployments need, each with a summary for the top of the page. */
@@ -37,13 +37,13 @@ export function configurationPage(): string {
     ...Object.entries(settingsByArea).map(([area, group]) => section(`## ${area}`, Object.values<Setting>(group))),
     patternSection(),
     "## Not implemented\n\nThese settings are validated but have no effect. A value that requests one of these features causes a warning at startup.",
-    ...byFeature().map(([feature, settings]) => section(`### ${capitalize(feature)}`, settings)),
-    section(
+    ...byFeature().map(([feature, settings]) => ineffectiveSection(`### ${capitalize(feature)}`, settings)),
+    ineffectiveSection(
       "## Accepted without effect\n\nThese settings do not apply to Vivarium. They are accepted so that existing files keep working.",
       ignoredSettings.filter(({ form }) => form !== "environment"),
     ),
-    section(
-      "## Environment variables of Apache's scripts\n\nApache's `zkServer.sh` reads these variables. The table shows how Vivarium treats each.",
+    ineffectiveSection(
+      "## Environment variables of Apache's scripts\n\nApache's `zkServer.sh` reads these variables.",
       ignoredSettings.filter(({ form }) => form === "environment"),
     ),
   ].join("\n\n")}\n`;
@@ -52,8 +52,6 @@ export function configurationPage(): string {
 const introduction = `<!-- Generated from packages/server/src/config by \`npm run build && node scripts/docs/configuration-page.mjs\`. Edit the tables there. -->
 
 # Configuration reference (zoo.cfg)
-
-This page lists every server setting, with its type and default value.
 
 \`vivarium server zoo.cfg\` reads an Apache ZooKeeper configuration file unchanged. Without a file, the server listens on
 127.0.0.1:2181 and stores its data in \`./data\`.
@@ -83,7 +81,6 @@ These concern how the file is read. See also the [defaults that differ](compatib
 - Hexadecimal (\`0xfffff\`) is always accepted. \`010\` is 10 and causes a warning, because Apache reads it as 8 for some settings.
 - Apache reads the file as Latin-1. Vivarium reads it as UTF-8, and falls back to Latin-1 if it is not valid UTF-8.
 - A standalone server needs a client port. Apache starts one that no client can reach.
-- \`authProvider.X\` names an npm module, not a Java class.
 
 ## How to read the tables
 
@@ -97,8 +94,7 @@ Vivarium accepts every setting both in the file and with \`--set\`. The column *
 | unprefixed | A Java property without the \`zookeeper.\` prefix |
 | Vivarium only | Nowhere. The description ends with the situation in which to change the setting. Otherwise, keep its default |
 
-A setting that is marked *experimental* tunes the current implementation or belongs to an experimental feature. A minor release may change
-its default or its meaning, or remove it, even after version 1.0. All other settings are stable, as the [versioning policy](versioning.md) defines.`;
+A setting that is marked *experimental* can change or be removed in a minor release. All others are [stable](versioning.md).`;
 
 const formLabels = {
   "zoo.cfg": "file",
@@ -108,22 +104,40 @@ const formLabels = {
   environment: "environment",
 } as const;
 
+const namesOf = ({ name, aliases = [] }: Setting): string =>
+  [name, ...aliases].map((alias) => `\`${alias}\``).join(", ");
+
+function row(setting: Setting): string {
+  const defaultCell =
+    setting.default === undefined ? "" : setting.default === "" ? "(empty)" : `\`${setting.default}\``;
+  const mark = setting.isExperimental ? " *(experimental)*" : "";
+  const where = isOwn(setting) ? "Vivarium only" : formLabels[setting.form];
+  return `| ${namesOf(setting)}${mark} | ${cell(setting.kind.label)} | ${defaultCell} | ${where} | ${cell(description(setting))} |`;
+}
+
+/** Whether the row of an `ssl.quorum.` setting would only repeat that of the `ssl.` setting. */
+function repeatsClientSetting(setting: Setting): boolean {
+  if (!setting.name.startsWith("ssl.quorum.")) return false;
+  const clientRow = row(setting).replaceAll("ssl.quorum.", "ssl.");
+  return allSettings.some((other) => row(other) === clientRow);
+}
+
 function section(heading: string, settings: readonly Setting[]): string {
-  const isEnvironment = settings.every(({ form }) => form === "environment");
-  const head = isEnvironment
-    ? "| Name | Meaning |\n|--|--|"
-    : "| Name | Value | Default | Where | Meaning |\n|--|--|--|--|--|";
-  const rows = settings.map((setting) => {
-    const { name, kind, form, doc, aliases } = setting;
-    if (isEnvironment) return `| \`${name}\` | ${cell(doc)} |`;
-    const names = [name, ...(aliases ?? [])].map((alias) => `\`${alias}\``).join(", ");
-    const defaultCell =
-      setting.default === undefined ? "" : setting.default === "" ? "(empty)" : `\`${setting.default}\``;
-    const mark = setting.isExperimental ? " *(experimental)*" : "";
-    const where = isOwn(setting) ? "Vivarium only" : formLabels[form];
-    return `| ${names}${mark} | ${cell(kind.label)} | ${defaultCell} | ${where} | ${cell(description(setting))} |`;
+  const repeated = settings.filter(repeatsClientSetting);
+  const rows = settings.filter((setting) => !repeated.includes(setting)).map(row);
+  const table = `${heading}\n\n| Name | Value | Default | Where | Meaning |\n|--|--|--|--|--|\n${rows.join("\n")}`;
+  if (repeated.length === 0) return table;
+  const lead = "These settings have the same values, defaults and meanings as [those for clients](#tls-for-clients):";
+  return `${table}\n\n${lead}\n${repeated.map(namesOf).join(", ")}.`;
+}
+
+/** Lists settings whose values have no effect. Those with the same explanation share a row. */
+function ineffectiveSection(heading: string, settings: readonly Setting[]): string {
+  const rows = [...new Set(settings.map(description))].map((text) => {
+    const names = settings.filter((setting) => description(setting) === text).map(namesOf);
+    return `| ${names.join(", ")} | ${cell(text)} |`;
   });
-  return `${heading}\n\n${[head, ...rows].join("\n")}`;
+  return `${heading}\n\n| Name | Meaning |\n|--|--|\n${rows.join("\n")}`;
 }
 
 function mostUsefulSection(): string {

@@ -5,7 +5,7 @@ import { unsupportedMetrics } from "./unsupported-metrics.ts";
 /** Renders the metric definitions as docs/reference/metrics.md. */
 export function metricsPage(): string {
   const sections = Object.entries(metricDefinitions).map(([title, rows]) =>
-    [`## ${title}`, "", "| Name | Kind | Unit | Description |", "|---|---|---|---|", ...rows.map(line)].join("\n"),
+    [`## ${title}`, "", "| Name | Kind | Unit | Description |", "|---|---|---|---|", ...lines(rows)].join("\n"),
   );
   const missing = unsupportedMetrics.map(
     ({ reason, names }) => `| ${names.map((name) => `\`${name}\``).join(" ")} | ${reason} |`,
@@ -16,11 +16,32 @@ export function metricsPage(): string {
   return `${[introduction, ...sections, prometheusOnly, others].join("\n\n")}\n`;
 }
 
-function line({ description }: MetricDefinition): string {
-  const { name, kind, unit, help, keyedBy } = description;
+/** Metrics that differ only in a part of their names. Each family has one row, with this description. */
+const FAMILIES: readonly (readonly [names: RegExp, help: string])[] = [
+  [/^op_count_(?!total$)/, "Requests of that type answered by this server."],
+  [/^memory_budget_(?!limit_)\w+_bytes$/, "Buffers in that category of the memory budget."],
+  [
+    /^memory_budget_\w+_shed_count$/,
+    "Consumers in that category that were disconnected because the budget was exhausted.",
+  ],
+];
+
+function lines(metrics: readonly MetricDefinition[]): string[] {
+  const descriptions = metrics.map(({ description }) => description);
+  return descriptions.flatMap((description) => {
+    const [pattern, help = description.help] = FAMILIES.find(([names]) => names.test(description.name)) ?? [];
+    const names = descriptions
+      .map(({ name }) => name)
+      .filter((name) => pattern?.test(name) ?? name === description.name);
+    return names[0] === description.name ? [line(names, { ...description, help })] : [];
+  });
+}
+
+function line(names: readonly string[], description: MetricDefinition["description"]): string {
+  const { kind, unit, help, keyedBy } = description;
   const by = keyedBy === undefined ? "" : ` by ${keyedBy}`;
   const detail = description.kind === "summary" && description.isDetailed ? ", detailed" : "";
-  return `| \`${name}\` | ${kind}${by}${detail} | ${unit} | ${help} |`;
+  return `| ${names.map((name) => `\`${name}\``).join(", ")} | ${kind}${by}${detail} | ${unit} | ${help} |`;
 }
 
 const introduction = `<!-- Generated from packages/server/src/metric-tables by \`npm run build && node scripts/docs/metrics-page.mjs\`. Edit the tables there. -->
