@@ -3,6 +3,7 @@
 // are saved in .cache/bench.
 import process from "node:process";
 import { parseArgs } from "node:util";
+import { setup } from "../scripts/setup.mjs";
 
 const options = /** @type {const} */ ({
   quick: { type: "boolean" },
@@ -66,6 +67,8 @@ Lists one parent with that many children during writes, and reports the CPU time
 
 /** @typedef {typeof values} Options */
 const { values } = parseArgs({ options });
+// The drivers are imported late, because they need compiled code.
+setup();
 if (values.clients) {
   const { benchClients } = await import("./clients/run.mjs");
   await benchClients({
@@ -75,13 +78,9 @@ if (values.clients) {
     writesDocs: values["write-docs"] ?? false,
   });
 } else if (values.paging) {
-  const { setup } = await import("../scripts/setup.mjs");
-  setup();
   const { benchPaging } = await import("./paging/run.mjs");
   if (!(await benchPaging({ children: Number(values.znodes ?? 2_000_000) }))) process.exitCode = 1;
 } else {
-  const { setup } = await import("../scripts/setup.mjs");
-  setup();
   const { benchPaired, benchServers, suites } = await import("./drivers/servers.mjs");
   if (values.help) console.log(help(suites));
   else if (values.paired) await benchPaired(values);

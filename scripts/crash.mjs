@@ -11,7 +11,6 @@
 import { existsSync } from "node:fs";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { aptInstall, which } from "../tests/interop/lib/command.mjs";
 import { setup } from "./setup.mjs";
 
 const { values } = parseArgs({
@@ -55,10 +54,13 @@ if (fileSystem !== undefined) {
     );
     process.exit(1);
   }
-  if (which(`mkfs.${fileSystem}`) === undefined) await aptInstall([MKFS_PACKAGES[fileSystem]]);
 }
 
 setup();
+const { aptInstall, which } = await import("../tests/interop/lib/dist/command.js");
+if (fileSystem !== undefined && which(`mkfs.${fileSystem}`) === undefined)
+  await aptInstall([MKFS_PACKAGES[fileSystem]]);
+
 const {
   runBackupCrashTest,
   runCrashTest,

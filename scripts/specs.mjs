@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { must, needPrograms, run } from "../tests/interop/lib/command.mjs";
+import { setup } from "./setup.mjs";
 import { problemOf, readModels, SPECS } from "./specs/model.mjs";
 
 const MEMORY_LIMIT_MB = 2000;
@@ -26,6 +26,9 @@ Checks the models in specs/ exhaustively. Needs spin and gcc, and installs them 
   --shortest  Search breadth-first, which finds the shortest trace but needs more memory`);
   process.exit(0);
 }
+
+setup();
+const { must, needPrograms, run } = await import("../tests/interop/lib/dist/command.js");
 
 /**
  * Generates, compiles and runs the verifier in `directory`.

@@ -16,7 +16,7 @@ for (const [path, suite] of [
   ["scripts/test-files.test.mjs", "unit"],
   ["packages/recipes/dist/contract/contract.slow.test.js", "integration"],
   ["tests/integration/dist/cli/process.test.js", "integration"],
-  ["tests/interop/lib/data-dir.unit.test.mjs", "integration"],
+  ["tests/interop/mixed/plan.unit.test.mjs", "integration"],
   ["tests/interop/tls/tls.test.mjs", "interop"],
 ]) {
   test(`${path} belongs to the ${suite} tests`, () => {

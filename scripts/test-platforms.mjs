@@ -5,11 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { describe, test } from "node:test";
-import { platforms } from "./platforms/platforms.mjs";
 import { setup } from "./setup.mjs";
 import { packInto } from "./tarballs.mjs";
 
 const LIMITS = { timeout: 900_000 };
+
+setup();
+// Some modules are imported late, because they need compiled code.
+const { platforms } = await import("./platforms/platforms.mjs");
 
 const names = process.argv.slice(2);
 if (!names.every((name) => Object.hasOwn(platforms, name))) {
@@ -19,10 +22,8 @@ if (!names.every((name) => Object.hasOwn(platforms, name))) {
   process.exit(names.includes("--help") ? 0 : 2);
 }
 
-setup();
-// These modules are imported late, because they need compiled code.
 const { checks } = await import("./platforms/checks.mjs");
-const { needPrograms } = await import("../tests/interop/lib/command.mjs");
+const { needPrograms } = await import("../tests/interop/lib/dist/command.js");
 const { Installation } = await import("./platforms/installation.mjs");
 
 /** The projects are outside the checkout, so that they cannot resolve the repository's node_modules. */

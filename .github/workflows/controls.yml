@@ -1,4 +1,4 @@
-# Checks the interop tests themselves, on Apache ZooKeeper. tests/interop/lib/apache.mjs sets its version.
+# Checks the interop tests themselves, on Apache ZooKeeper. tests/interop/lib/src/apache.ts sets its version.
 name: Controls
 
 on:

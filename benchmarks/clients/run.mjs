@@ -7,10 +7,10 @@ import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { promisify } from "node:util";
-import { root, setup } from "../../scripts/setup.mjs";
+import { root } from "../../scripts/setup.mjs";
 import { clients } from "../../tests/interop/clients.mjs";
-import { startApache } from "../../tests/interop/lib/apache.mjs";
-import { startVivarium } from "../../tests/interop/lib/vivarium.mjs";
+import { startApache } from "../../tests/interop/lib/dist/apache.js";
+import { startVivarium } from "../../tests/interop/lib/dist/vivarium.js";
 
 const ownPackage = "@vivarium/client";
 const names = ["vivarium", "node-zookeeper-client", "zookeeper"];
@@ -32,7 +32,7 @@ async function measure(name, hostPort, ops) {
 
 /**
  * Runs all rounds. Returns the results of each round, by client name.
- * @param {import("../../tests/interop/lib/server-process.mjs").ServerProcess} server
+ * @param {import("@vivarium/test-support/processes").ServerProcess} server
  */
 async function measureAll(server, { rounds, ops }) {
   const results = Object.fromEntries(names.map((name) => [name, []]));
@@ -85,7 +85,6 @@ function findLosses(row, [vivariumMedians, ...others]) {
  * @param {boolean} plan.writesDocs
  */
 export async function benchClients({ rounds, ops, serverName, writesDocs }) {
-  setup();
   await clients.find(({ name }) => name === "zookeeper").prepare();
   const dataDir = mkdtempSync(join(tmpdir(), "vivarium-bench-clients-"));
   // Turn off fsync. Otherwise variation in disk latency would dominate the sequential sets.

@@ -2,9 +2,9 @@
 // scrolling through a znode with many children.
 import { gzipSync } from "node:zlib";
 import { kilobytes, milliseconds } from "../../packages/cli/dist/load-generator/index.js";
-import { openBrowser } from "../../tests/interop/lib/browser.mjs";
-import { putMany } from "../../tests/interop/lib/gateway.mjs";
-import { sleep } from "../../tests/interop/lib/net.mjs";
+import { openBrowser } from "../../tests/interop/lib/dist/browser.js";
+import { putMany } from "../../tests/interop/lib/dist/gateway.js";
+import { sleep } from "../../tests/interop/lib/dist/net.js";
 import { withGateway } from "./http.mjs";
 
 const CHILDREN = 300_000;

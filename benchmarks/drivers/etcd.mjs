@@ -4,10 +4,9 @@ import { createHash } from "node:crypto";
 import { existsSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { freePort, ServerProcess, until } from "@vivarium/test-support/processes";
 import { root } from "../../scripts/setup.mjs";
-import { must, which } from "../../tests/interop/lib/command.mjs";
-import { freePort, until } from "../../tests/interop/lib/net.mjs";
-import { ServerProcess } from "../../tests/interop/lib/server-process.mjs";
+import { must, which } from "../../tests/interop/lib/dist/command.js";
 import { makeDirectory, remove } from "./targets.mjs";
 
 const source = join(root, "benchmarks", "etcd");
@@ -73,9 +72,9 @@ async function startCluster(program, size) {
 
 /** @param {ServerProcess} server */
 async function untilHealthy(server) {
-  const isHealthyOrExited = async () => server.hasExited || (await fetch(`${urlOf(server.port)}/health`)).ok;
+  const isHealthyOrExited = async () => server.ended || (await fetch(`${urlOf(server.port)}/health`)).ok;
   await until(`etcd on port ${server.port}`, isHealthyOrExited, { timeoutMs: START_TIMEOUT_MS });
-  if (server.hasExited) throw new Error(`etcd exited during startup:\n${server.output.slice(-4000)}`);
+  if (server.ended) throw new Error(`etcd exited during startup:\n${server.output.slice(-4000)}`);
 }
 
 async function runLoad(program, servers, { connections, window, readPercent, sizeBytes, seconds }) {

@@ -4,11 +4,11 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { freePort, ServerProcess, until } from "@vivarium/test-support/processes";
 import { milliseconds, opsPerSecond } from "../../packages/cli/dist/load-generator/index.js";
-import { must, needPrograms } from "../../tests/interop/lib/command.mjs";
-import { put } from "../../tests/interop/lib/gateway.mjs";
-import { freePort, sleep, until } from "../../tests/interop/lib/net.mjs";
-import { ServerProcess } from "../../tests/interop/lib/server-process.mjs";
+import { must, needPrograms } from "../../tests/interop/lib/dist/command.js";
+import { put } from "../../tests/interop/lib/dist/gateway.js";
+import { sleep } from "../../tests/interop/lib/dist/net.js";
 
 const SIZE_BYTES = 1024;
 const CONNECTIONS = 64;

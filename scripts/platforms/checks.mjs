@@ -8,8 +8,8 @@ import { join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import tls from "node:tls";
-import { run } from "../../tests/interop/lib/command.mjs";
-import { until } from "../../tests/interop/lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { run } from "../../tests/interop/lib/dist/command.js";
 import { freeEnsemblePort, freePort } from "../../tests/support/dist/processes/index.js";
 import { root } from "../setup.mjs";
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "@vivarium/client";
-import { run } from "../../tests/interop/lib/command.mjs";
-import { until } from "../../tests/interop/lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { run } from "../../tests/interop/lib/dist/command.js";
 import { freePort, ProcessEnsemble, ServerProcess } from "../../tests/support/dist/processes/index.js";
 
 /** Keeps every timeout out of reach, even under an emulator. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import process from "node:process";
-import { must, needPrograms, run } from "../../tests/interop/lib/command.mjs";
+import { must, needPrograms, run } from "../../tests/interop/lib/dist/command.js";
 import { blocksOf, read, sectionsOf } from "../docs/pages.mjs";
 import { nodeForArm64, nodeForWindows, npmPackage } from "./programs.mjs";
 

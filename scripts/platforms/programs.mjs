@@ -2,7 +2,7 @@
 // its makers' own npm package.
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { must, which } from "../../tests/interop/lib/command.mjs";
+import { must, which } from "../../tests/interop/lib/dist/command.js";
 import { root } from "../setup.mjs";
 
 /** Returns a folder in the cache, and calls `fill` unless an earlier call has completed. */

@@ -4,12 +4,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startApache } from "./lib/apache.mjs";
-import { needPrograms, run } from "./lib/command.mjs";
-import { IndependentClient } from "./lib/independent-client.mjs";
-import { freePort } from "./lib/net.mjs";
-import { assertNoProblems } from "./lib/suite.mjs";
-import { startVivarium } from "./lib/vivarium.mjs";
+import { freePort } from "@vivarium/test-support/processes";
+import { startApache } from "./lib/dist/apache.js";
+import { needPrograms, run } from "./lib/dist/command.js";
+import { IndependentClient } from "./lib/dist/independent-client.js";
+import { assertNoProblems } from "./lib/dist/suite.js";
+import { startVivarium } from "./lib/dist/vivarium.js";
 import { storeSettings, testdata } from "./tls/stores.mjs";
 
 /** @typedef {{path: string, method?: string, authorization?: string, body?: string, type?: string}} AdminRequest */

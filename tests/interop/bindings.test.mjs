@@ -6,11 +6,11 @@ import { delimiter, join } from "node:path";
 import { test } from "node:test";
 import { blocksOf, read, sectionsOf } from "../../scripts/docs/pages.mjs";
 import { clients } from "./clients.mjs";
-import { apacheHome } from "./lib/apache.mjs";
-import { aptSource, must, needPrograms } from "./lib/command.mjs";
-import { startGateway } from "./lib/gateway.mjs";
-import { cached, repoDir } from "./lib/paths.mjs";
-import { against, includeSlow, servers } from "./lib/suite.mjs";
+import { apacheHome } from "./lib/dist/apache.js";
+import { aptSource, must, needPrograms } from "./lib/dist/command.js";
+import { startGateway } from "./lib/dist/gateway.js";
+import { cached, repoDir } from "./lib/dist/paths.js";
+import { against, includeSlow, servers } from "./lib/dist/suite.js";
 
 const prepareClient = (name) => clients.find((client) => client.name === name).prepare();
 const perlModule = () => cached("perl", "zookeeper-contrib", "zookeeper-contrib-zkperl");

@@ -6,11 +6,11 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { freePort, until } from "@vivarium/test-support/processes";
 import { connect, NotReadOnlyError } from "../../packages/client/dist/index.js";
-import { startApache } from "./lib/apache.mjs";
-import { startApacheEnsemble } from "./lib/ensemble.mjs";
-import { freePort, until } from "./lib/net.mjs";
-import { repoDir } from "./lib/paths.mjs";
+import { startApache } from "./lib/dist/apache.js";
+import { startApacheEnsemble } from "./lib/dist/mixed-ensemble.js";
+import { repoDir } from "./lib/dist/paths.js";
 
 const clientDir = join(repoDir, "packages", "client");
 
@@ -57,7 +57,7 @@ async function withReadOnlyMode(use) {
     await use(ensemble);
   } finally {
     await ensemble.kill();
-    rmSync(ensemble.dir, { recursive: true, force: true });
+    rmSync(ensemble.directory, { recursive: true, force: true });
   }
 }
 

@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { until as poll } from "@vivarium/test-support/processes";
 import { CreateMode, connect, RequestTimeoutError } from "../../packages/client/dist/index.js";
-import { run } from "./lib/command.mjs";
-import { superProperties, superUser } from "./lib/dump-tree.mjs";
-import { startEnsemble } from "./lib/ensemble.mjs";
-import { until as poll } from "./lib/net.mjs";
-import { repoDir } from "./lib/paths.mjs";
-import { against, reportChecks } from "./lib/suite.mjs";
-import { everythingProperties } from "./lib/write-everything.mjs";
+import { run } from "./lib/dist/command.js";
+import { superProperties, superUser } from "./lib/dist/dump-tree.js";
+import { startEnsemble } from "./lib/dist/mixed-ensemble.js";
+import { repoDir } from "./lib/dist/paths.js";
+import { against, reportChecks } from "./lib/dist/suite.js";
+import { everythingProperties } from "./lib/dist/write-everything.js";
 
 /** @import { ZooKeeper } from "@vivarium/client" */
 
@@ -23,7 +23,7 @@ const sessionTimeoutMs = 60_000;
 const until = (description, probe) => poll(description, probe, { timeoutMs: 60_000 });
 
 /**
- * @param {import("./lib/ensemble.mjs").Ensemble} ensemble
+ * @param {import("./lib/dist/mixed-ensemble.js").MixedEnsemble} ensemble
  * @param {ZooKeeper} zk
  */
 const memberOf = (ensemble, zk) => ensemble.members.find(({ port }) => zk.server.endsWith(`:${port}`));
@@ -123,7 +123,7 @@ for (const kind of against) {
       for (const [title, action] of Object.entries(ensembleTests)) await t.test(title, () => action(ensemble));
     } finally {
       await ensemble.kill();
-      rmSync(ensemble.dir, { recursive: true, force: true });
+      rmSync(ensemble.directory, { recursive: true, force: true });
     }
   });
 }

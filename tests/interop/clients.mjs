@@ -4,9 +4,9 @@
 
 import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { javaArgs, javaClasspath } from "./lib/apache.mjs";
-import { aptInstall, must, needFiles, needPrograms, run } from "./lib/command.mjs";
-import { cached, interopDir, repoDir } from "./lib/paths.mjs";
+import { javaArgs, javaClasspath } from "./lib/dist/apache.js";
+import { aptInstall, must, needFiles, needPrograms, run } from "./lib/dist/command.js";
+import { cached, interopDir, repoDir } from "./lib/dist/paths.js";
 
 /**
  * @typedef {object} Target

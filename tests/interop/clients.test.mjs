@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { clients } from "./clients.mjs";
-import { run } from "./lib/command.mjs";
-import { startProxy } from "./lib/proxy.mjs";
-import { against, isSelected, reportChecks, servers } from "./lib/suite.mjs";
-import { everythingProperties } from "./lib/write-everything.mjs";
+import { run } from "./lib/dist/command.js";
+import { startProxy } from "./lib/dist/proxy.js";
+import { against, isSelected, reportChecks, servers } from "./lib/dist/suite.js";
+import { everythingProperties } from "./lib/dist/write-everything.js";
 
 for (const client of clients.filter(({ name }) => isSelected(name))) {
   for (const kind of against) {
@@ -22,7 +22,7 @@ for (const client of clients.filter(({ name }) => isSelected(name))) {
           direct: server.hostPort,
         });
         await reportChecks(t, await run(file, args, { env, timeoutMs: 120_000 }));
-        assert.ok(!server.hasExited, `the server exited: ${server.output.slice(-600)}`);
+        assert.ok(!server.ended, `the server exited: ${server.output.slice(-600)}`);
       } finally {
         proxy.stop();
         await server.stop();

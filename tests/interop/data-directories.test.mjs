@@ -7,12 +7,12 @@ import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { test } from "node:test";
-import { filesOf, readLog, readLogs, snapshotDigest } from "./lib/data-dir.mjs";
-import { compareTrees, dumpTree, superProperties, superUser } from "./lib/dump-tree.mjs";
-import { IndependentClient } from "./lib/independent-client.mjs";
-import { until } from "./lib/net.mjs";
-import { against, assertNoProblems, servers, verbose } from "./lib/suite.mjs";
-import { everythingProperties, writeEverything } from "./lib/write-everything.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { filesOf, readLog, readLogs, snapshotDigest } from "./lib/dist/data-dir.js";
+import { compareTrees, dumpTree, superProperties, superUser } from "./lib/dist/dump-tree.js";
+import { IndependentClient } from "./lib/dist/independent-client.js";
+import { against, assertNoProblems, servers, verbose } from "./lib/dist/suite.js";
+import { everythingProperties, writeEverything } from "./lib/dist/write-everything.js";
 
 const compression = "zookeeper.snapshot.compression.method";
 

@@ -5,13 +5,13 @@ import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { javaArgs } from "./lib/apache.mjs";
-import { must, run } from "./lib/command.mjs";
-import { superProperties } from "./lib/dump-tree.mjs";
-import { IndependentClient } from "./lib/independent-client.mjs";
-import { repoDir } from "./lib/paths.mjs";
-import { against, servers } from "./lib/suite.mjs";
-import { everythingProperties, writeEverything } from "./lib/write-everything.mjs";
+import { javaArgs } from "./lib/dist/apache.js";
+import { must, run } from "./lib/dist/command.js";
+import { superProperties } from "./lib/dist/dump-tree.js";
+import { IndependentClient } from "./lib/dist/independent-client.js";
+import { repoDir } from "./lib/dist/paths.js";
+import { against, servers } from "./lib/dist/suite.js";
+import { everythingProperties, writeEverything } from "./lib/dist/write-everything.js";
 
 const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 

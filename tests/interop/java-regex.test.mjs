@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { SeededRandom } from "../../packages/core/dist/runtime/index.js";
 import { compileJavaRegex, compileJavaReplacement, JavaRegexError } from "../../packages/server/dist/config/index.js";
-import { quickJvm } from "./lib/apache.mjs";
-import { must } from "./lib/command.mjs";
-import { interopDir } from "./lib/paths.mjs";
-import { assertNoProblems, temporaryDir } from "./lib/suite.mjs";
+import { quickJvm } from "./lib/dist/apache.js";
+import { must } from "./lib/dist/command.js";
+import { interopDir } from "./lib/dist/paths.js";
+import { assertNoProblems, temporaryDir } from "./lib/dist/suite.js";
 
 const PATTERNS = 10_000;
 const TEXTS_PER_PATTERN = 4;

@@ -9,7 +9,7 @@ import { after, before, test } from "node:test";
 import { blocksOf, read, sectionsOf } from "../../scripts/docs/pages.mjs";
 import { nodeBinary } from "../../scripts/node-versions.mjs";
 import { packInto } from "../../scripts/tarballs.mjs";
-import { must } from "./lib/command.mjs";
+import { must } from "./lib/dist/command.js";
 
 function codeOf(page, heading) {
   const section = sectionsOf(read(`docs/guide/${page}`)).find((section) => section.heading === heading);

@@ -6,10 +6,13 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { clients } from "./clients.mjs";
-import { javaClasspath, PREVIOUS_APACHE_VERSION } from "./lib/apache.mjs";
-import { must } from "./lib/command.mjs";
-import { interopDir, repoDir } from "./lib/paths.mjs";
+import { setup } from "../../scripts/setup.mjs";
+
+// The other modules need compiled code, so the build comes first, even before the options are parsed.
+if (!process.argv.includes("--no-build")) setup();
+const { clients } = await import("./clients.mjs");
+const { javaClasspath, PREVIOUS_APACHE_VERSION } = await import("./lib/dist/apache.js");
+const { interopDir } = await import("./lib/dist/paths.js");
 
 /**
  * `needs` is an implementation that `--against` must include. An optional suite runs only with `--long` or `--only`.
@@ -126,7 +129,7 @@ function runSuite({ name, file }) {
     "--test-force-exit",
     "--test-reporter=spec",
     "--test-reporter-destination=stdout",
-    `--test-reporter=${new URL("./lib/pass-reporter.mjs", import.meta.url)}`,
+    `--test-reporter=${new URL("./lib/dist/pass-reporter.js", import.meta.url)}`,
     "--test-reporter-destination=stdout",
     ...(grep === undefined ? [] : [`--test-name-pattern=${grep}`]),
   ];
@@ -138,22 +141,17 @@ function runSuite({ name, file }) {
   return hasPassedTest ? undefined : "no test ran";
 }
 
-async function build() {
-  if (!options["no-build"]) await must(process.execPath, [join(repoDir, "scripts", "setup.mjs")]);
-  await javaClasspath();
-}
-
 async function main() {
   if (options.help) {
     console.log(usage);
     return true;
   }
   if (options.systems) {
-    await build();
+    await javaClasspath();
     return (await import("./systems/index.mjs")).runSystems(options);
   }
   const selected = selectSuites();
-  await build();
+  await javaClasspath();
   if (options.prepare) {
     await javaClasspath(PREVIOUS_APACHE_VERSION);
     for (const client of clients) if (selected.some(({ name }) => name === client.name)) await client.prepare();

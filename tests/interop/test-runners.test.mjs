@@ -5,9 +5,9 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { must, run } from "./lib/command.mjs";
-import { repoDir } from "./lib/paths.mjs";
-import { isSelected } from "./lib/suite.mjs";
+import { must, run } from "./lib/dist/command.js";
+import { repoDir } from "./lib/dist/paths.js";
+import { isSelected } from "./lib/dist/suite.js";
 
 async function runExample(t, name, { program: path, args }) {
   const example = join(repoDir, "examples", `testing-${name}`);

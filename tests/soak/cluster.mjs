@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { appendFileSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { fourLetterWord, ProcessEnsemble } from "@vivarium/test-support/processes";
-import { must, run } from "../interop/lib/command.mjs";
-import { Links } from "../interop/lib/links.mjs";
+import { describeExit, fourLetterWord, ProcessEnsemble } from "@vivarium/test-support/processes";
+import { must, run } from "../interop/lib/dist/command.js";
+import { Links } from "../interop/lib/dist/links.js";
 import { passwordJaas, requiredSasl } from "../interop/sasl/quorum-settings.mjs";
 import { CertificateAuthority } from "../interop/tls/certificate-authority.mjs";
 import { DEADLINE_MS, until } from "./until.mjs";
@@ -189,10 +189,8 @@ export class Cluster {
     const member = this.#ensemble.member(id);
     const server = member.process;
     member.process = null;
-    const timer = setTimeout(() => server.kill(), DEADLINE_MS);
-    const status = await server.stop();
-    clearTimeout(timer);
-    assert.equal(status, "exit code 0", `server ${id} did not exit cleanly on SIGTERM: ${status}`);
+    const exit = await server.stop({ graceMs: DEADLINE_MS });
+    assert.equal(exit.code, 0, `server ${id} did not exit cleanly on SIGTERM: ${describeExit(exit)}`);
   }
 
   #onLine(id, line) {

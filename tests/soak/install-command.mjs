@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { applyEdits } from "@vivarium/test-support/mutants";
 import { bundleInto } from "../../scripts/bundle.mjs";
-import { repoDir } from "../interop/lib/paths.mjs";
+import { repoDir } from "../interop/lib/dist/paths.js";
 
 /**
  * Bundles the `vivarium` command into a directory, with the edits applied, and returns its entry point. A mutant of the

@@ -5,7 +5,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
-import { needPrograms } from "../../../tests/interop/lib/command.mjs";
+import { needPrograms } from "../../../tests/interop/lib/dist/command.js";
 import { root } from "../../setup.mjs";
 import { allPages, read, withoutBlocks } from "../pages.mjs";
 import { commonRules, fixtures } from "./fixtures.mjs";

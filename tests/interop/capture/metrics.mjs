@@ -3,9 +3,9 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { freePort } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
+import { freePort } from "@vivarium/test-support/processes";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { repoDir } from "../lib/dist/paths.js";
 import { className, metricsOf } from "../operations/metrics.mjs";
 import { startApacheEnsemble } from "./recorded-release.mjs";
 

@@ -4,15 +4,16 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { superProperties, superUser } from "../lib/dump-tree.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { Links } from "../lib/links.mjs";
-import { sleep, until } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { DirectionDecoder } from "../lib/quorum-decoder.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { superProperties, superUser } from "../lib/dist/dump-tree.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { Links } from "../lib/dist/links.js";
+import { sleep } from "../lib/dist/net.js";
+import { repoDir } from "../lib/dist/paths.js";
+import { DirectionDecoder } from "../lib/dist/quorum-decoder.js";
 import { startEnsemble } from "./recorded-release.mjs";
 
-/** @import { Ensemble } from "../lib/ensemble.mjs" */
+/** @import { MixedEnsemble } from "../lib/dist/mixed-ensemble.js" */
 
 const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", "quorum-3.9.5.json");
 
@@ -82,7 +83,7 @@ function toJson(connections) {
 
 const session = (member, more = {}) => IndependentClient.connect({ port: member.port, timeOut: 20_000, ...more });
 
-/** @param {Ensemble} ensemble */
+/** @param {MixedEnsemble} ensemble */
 async function writes(ensemble, recorder) {
   const leader = await ensemble.leader();
   const [follower, other] = await ensemble.followers();
@@ -131,7 +132,7 @@ async function writes(ensemble, recorder) {
   await atLeader.close();
 }
 
-/** @param {Ensemble} ensemble */
+/** @param {MixedEnsemble} ensemble */
 async function captureDiffAndSnap(ensemble, recorder) {
   const [follower, other] = await ensemble.followers();
   recorder.scene("DIFF: a follower was away");
@@ -159,7 +160,7 @@ async function captureDiffAndSnap(ensemble, recorder) {
 
 /**
  * Records a TRUNC sync: the leader logs proposals that never reach a follower, is killed, and then rejoins.
- * @param {Ensemble} ensemble
+ * @param {MixedEnsemble} ensemble
  * @param {Links} links
  */
 async function captureTruncation(ensemble, recorder, links) {

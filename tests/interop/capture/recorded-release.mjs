@@ -1,8 +1,8 @@
 // The fixtures are recordings of Apache ZooKeeper 3.9.5, so the capture scripts start that release instead of the
 // default.
 
-import * as apache from "../lib/apache.mjs";
-import * as ensemble from "../lib/ensemble.mjs";
+import * as apache from "../lib/dist/apache.js";
+import * as ensemble from "../lib/dist/mixed-ensemble.js";
 
 const version = "3.9.5";
 

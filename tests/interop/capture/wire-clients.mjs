@@ -5,12 +5,12 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { clients } from "../clients.mjs";
-import { run } from "../lib/command.mjs";
-import { In } from "../lib/jute.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { startProxy } from "../lib/proxy.mjs";
-import { opName } from "../lib/records.mjs";
-import { everythingProperties } from "../lib/write-everything.mjs";
+import { run } from "../lib/dist/command.js";
+import { In } from "../lib/dist/jute.js";
+import { repoDir } from "../lib/dist/paths.js";
+import { startProxy } from "../lib/dist/proxy.js";
+import { opName } from "../lib/dist/records.js";
+import { everythingProperties } from "../lib/dist/write-everything.js";
 import { startApache } from "./recorded-release.mjs";
 
 const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", "wire-clients-3.9.5.json");

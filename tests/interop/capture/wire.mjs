@@ -5,10 +5,10 @@
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { freePort } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { openAcl } from "../lib/records.mjs";
+import { freePort } from "@vivarium/test-support/processes";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { repoDir } from "../lib/dist/paths.js";
+import { openAcl } from "../lib/dist/records.js";
 import { startApache } from "./recorded-release.mjs";
 
 const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", "wire-3.9.5.json");

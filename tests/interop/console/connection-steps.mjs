@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { freePort, until } from "@vivarium/test-support/processes";
 import { connect } from "../../../packages/client/dist/index.js";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { put } from "../lib/gateway.mjs";
-import { freePort, until } from "../lib/net.mjs";
-import { startNginx } from "../lib/nginx.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { startProxy } from "../lib/proxy.mjs";
+import { put } from "../lib/dist/gateway.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { startNginx } from "../lib/dist/nginx.js";
+import { repoDir } from "../lib/dist/paths.js";
+import { startProxy } from "../lib/dist/proxy.js";
 import {
   assertAccessible,
   basicAuth,
@@ -54,7 +54,7 @@ async function startBehindNginx({ page, startGateway, after }, { args = [], dire
 /** Starts three voters. Server 1 has an embedded gateway. */
 async function startVoters(after, options = {}) {
   const ensemble = await startEnsemble({ kind: () => "vivarium", properties: superUser, start: false, ...options });
-  after(() => ensemble.kill().then(() => rmSync(ensemble.dir, { recursive: true })));
+  after(() => ensemble.kill().then(() => rmSync(ensemble.directory, { recursive: true })));
   const port = await freePort();
   ensemble.member(1).config = { "gateway.port": port };
   await ensemble.start();

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
+import { until } from "@vivarium/test-support/processes";
 import { json } from "../../../packages/client/dist/index.js";
 import { Queue } from "../../../packages/recipes/dist/index.js";
-import { put } from "../lib/gateway.mjs";
-import { until } from "../lib/net.mjs";
+import { put } from "../lib/dist/gateway.js";
 import {
   assertAccessible,
   basicAuth,

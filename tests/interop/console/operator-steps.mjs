@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { put } from "../lib/gateway.mjs";
-import { until } from "../lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { put } from "../lib/dist/gateway.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
 import {
   assertAccessible,
   basicAuth,

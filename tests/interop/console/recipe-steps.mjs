@@ -1,6 +1,7 @@
 // Console tests for the views of recipes, with data written by Vivarium's recipes and by Curator's.
 
 import assert from "node:assert/strict";
+import { until } from "@vivarium/test-support/processes";
 import { createSampleData } from "../../../examples/sample-data.mjs";
 import { CreateMode, Perms, text } from "../../../packages/client/dist/index.js";
 import {
@@ -13,7 +14,6 @@ import {
   ServiceDiscovery,
 } from "../../../packages/recipes/dist/index.js";
 import { recipePartners } from "../clients.mjs";
-import { until } from "../lib/net.mjs";
 import { Partner } from "../recipes/partner.mjs";
 import { assertAccessible, button, confirm, edit, open, region, row, type } from "./helpers.mjs";
 

@@ -5,10 +5,10 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createSampleData } from "../../../examples/sample-data.mjs";
-import { openBrowser } from "../lib/browser.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { startGateway } from "../lib/gateway.mjs";
-import { repoDir } from "../lib/paths.mjs";
+import { openBrowser } from "../lib/dist/browser.js";
+import { startGateway } from "../lib/dist/gateway.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { repoDir } from "../lib/dist/paths.js";
 import { open, region } from "./helpers.mjs";
 
 /** How long the charts collect metrics before their screenshot. */

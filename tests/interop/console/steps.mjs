@@ -1,8 +1,8 @@
 // Basic console tests. Each gets a new browser page.
 
 import assert from "node:assert/strict";
-import { put, putMany } from "../lib/gateway.mjs";
-import { until } from "../lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { put, putMany } from "../lib/dist/gateway.js";
 import {
   assertAccessible,
   button,

@@ -1,8 +1,8 @@
 // Generators for request arguments. There are few valid paths, so that operations interact, and many kinds of invalid
 // value.
 
-import { digestId, superUser } from "../lib/dump-tree.mjs";
-import { openAcl } from "../lib/records.mjs";
+import { digestId, superUser } from "../lib/dist/dump-tree.js";
+import { openAcl } from "../lib/dist/records.js";
 
 const letters = ["x", "y", "z"];
 
@@ -15,7 +15,7 @@ export function path(random, { quota = true } = {}) {
 }
 
 function name(random) {
-  if (random.chance(0.12)) return `s-${String(random.int(0, 12)).padStart(10, "0")}`;
+  if (random.chance(0.12)) return `s-${String(random.between(0, 12)).padStart(10, "0")}`;
   return random.chance(0.05) ? random.pick(["ż", "e", "long-name-".repeat(8)]) : random.pick(letters);
 }
 
@@ -199,7 +199,7 @@ export const ttl = (random) =>
 
 export const zxid = (random) =>
   random.weighted([
-    [6, { zxidBack: random.int(0, 30) }],
+    [6, { zxidBack: random.between(0, 30) }],
     [2, { zxidBack: 0 }],
     [1, 0],
     [1, Number.MAX_SAFE_INTEGER],

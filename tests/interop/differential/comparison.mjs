@@ -99,9 +99,9 @@ class Comparison {
 
 /**
  * Returns the end of a server's output if it has exited, or an empty string.
- * @param {import("../lib/server-process.mjs").ServerProcess} server
+ * @param {import("@vivarium/test-support/processes").ServerProcess} server
  */
-const exitOutputOf = (server) => (server.hasExited ? server.output.slice(-3000) : "");
+const exitOutputOf = (server) => (server.ended ? server.output.slice(-3000) : "");
 
 /**
  * @param {{steps: import("./executor.mjs").Operation[], pair: Awaited<ReturnType<typeof startPair>>, comparer?: Comparer}} options

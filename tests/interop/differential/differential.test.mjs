@@ -1,15 +1,15 @@
-// Runs the differential test (run.mjs) with the hand-written scenarios and ten seeds.
+// Runs the differential test (main.mjs) with the hand-written scenarios and ten seeds.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { run } from "../lib/command.mjs";
-import { interopDir } from "../lib/paths.mjs";
-import { verbose } from "../lib/suite.mjs";
+import { run } from "../lib/dist/command.js";
+import { interopDir } from "../lib/dist/paths.js";
+import { verbose } from "../lib/dist/suite.js";
 import { scenarios } from "./scenarios.mjs";
 
 async function assertNoDifference(...args) {
-  const program = join(interopDir, "differential", "run.mjs");
+  const program = join(interopDir, "differential", "main.mjs");
   const { code, stdout, stderr } = await run(process.execPath, [program, ...args], { timeoutMs: 600_000 });
   if (verbose) console.log(stdout + stderr);
   assert.equal(code, 0, stdout + stderr);

@@ -1,15 +1,15 @@
 // Reads a server's final state: the tree, the four-letter word responses and the transaction log.
 
-import { isResumption, readLogs } from "../lib/data-dir.mjs";
-import { dumpTree } from "../lib/dump-tree.mjs";
-import { In } from "../lib/jute.mjs";
+import { isResumption, readLogs } from "../lib/dist/data-dir.js";
+import { dumpTree } from "../lib/dist/dump-tree.js";
+import { In } from "../lib/dist/jute.js";
 import * as fourLetterWords from "./four-letter-words.mjs";
 
 /** @import { Normalizer } from "./normalize.mjs" */
 
 /**
  * Reads the state of a running server.
- * @param {import("../lib/server-process.mjs").ServerProcess} server
+ * @param {import("@vivarium/test-support/processes").ServerProcess} server
  * @param {import("./normalize.mjs").Normalizer} normalizer
  * @param {import("./servers.mjs").Settings} [settings]
  * @returns {Promise<Record<string, any>>} each part of the state, by name

@@ -1,9 +1,10 @@
 // Generates a list of operations from a seed. The list depends only on the seed and the length, so any subset of it can
 // be replayed.
 
-import { openAcl } from "../lib/records.mjs";
+import { SeededRandom } from "@vivarium/core/runtime";
+import { RandomChoices } from "@vivarium/test-support/random-choices";
+import { openAcl } from "../lib/dist/records.js";
 import * as values from "./arguments.mjs";
-import { SeededRandom } from "./random.mjs";
 
 const slots = 5;
 
@@ -105,7 +106,7 @@ const subFields = (fields) => (fields.acl === null ? { ...fields, acl: [] } : fi
 /** Generates multi operations that succeed in sequence on a node that the first one creates. The list may be empty. */
 function chain(random) {
   const parent = random.pick(["/a", "/b", "/c", "/日本"]);
-  const path = `${parent}/m${random.int(0, 3)}`;
+  const path = `${parent}/m${random.between(0, 3)}`;
   const make = random.pick(["create", "create", "create2", "createContainer", "createTTL"]);
   const flags = { createContainer: 4, createTTL: 5 }[make] ?? random.pick([0, 0, 1]);
   const fresh = { path, data: values.data(random), acl: openAcl, flags, ttl: 3_600_000 };
@@ -130,7 +131,7 @@ function chain(random) {
 function multi(random, options) {
   if (random.chance(0.35)) return { ops: chain(random) };
   const basePath = random.chance(0.5) ? values.path(random, options) : undefined;
-  const ops = random.list(random.int(0, 6), () => {
+  const ops = random.list(random.between(0, 6), () => {
     const { op, make } = random.weighted(subOperations);
     const fields = subFields(make(random, options));
     if (basePath !== undefined && random.chance(0.8))
@@ -142,7 +143,7 @@ function multi(random, options) {
 }
 
 const multiRead = (random) => ({
-  ops: random.list(random.int(0, 5), () => {
+  ops: random.list(random.between(0, 5), () => {
     const { op, make } = random.weighted(subReads);
     return { op, ...make(random) };
   }),
@@ -153,7 +154,7 @@ const multiRead = (random) => ({
  * client sends them.
  */
 const noNull = { nulls: false };
-const somePaths = (random) => random.list(random.int(0, 4), () => values.anyPath(random, noNull));
+const somePaths = (random) => random.list(random.between(0, 4), () => values.anyPath(random, noNull));
 const setWatches = (random) => ({
   relativeZxid: values.zxid(random),
   // Only the first list may be null, because Apache fails midway on a later one.
@@ -171,11 +172,11 @@ const watchedPath = (random, options) =>
   random.chance(0.6) ? random.pick(["/", "/a", "/b", "/c", "/a/x"]) : values.anyPath(random, options);
 const addWatch = (random) => ({
   path: watchedPath(random, noNull),
-  mode: random.chance(0.9) ? random.int(0, 1) : random.pick([2, -1, 99]),
+  mode: random.chance(0.9) ? random.between(0, 1) : random.pick([2, -1, 99]),
 });
 const watchType = (random) => ({
   path: watchedPath(random),
-  type: random.chance(0.9) ? random.int(1, 5) : random.pick([0, 6, -1]),
+  type: random.chance(0.9) ? random.between(1, 5) : random.pick([0, 6, -1]),
 });
 const getEphemerals = (random) => ({
   prefixPath: random.chance(0.5) ? random.pick(["", "/", " ", null, "/a", "/a/x"]) : values.anyPath(random),
@@ -230,7 +231,7 @@ const oneCall = (random, slot) => [{ kind: "call", slot, ...call(random) }];
  * writes are in flight, and which ACL applies to writes that follow a setACL.
  */
 function burst(random, slot) {
-  const calls = random.list(random.int(2, 12), () => call(random, { quota: false }));
+  const calls = random.list(random.between(2, 12), () => call(random, { quota: false }));
   const last = calls.length - 1;
   const deterministic = calls.map((request, i) =>
     request.name === "setACL" && i < last ? { name: "getACL", fields: { path: request.fields.path } } : request,
@@ -244,9 +245,9 @@ function malformedRequest(random, slot) {
   const other = call(random);
   return [
     random.weighted([
-      [5, { ...step, cut: random.int(1, random.chance(0.5) ? 4 : 40) }],
+      [5, { ...step, cut: random.between(1, random.chance(0.5) ? 4 : 40) }],
       [2, { ...step, extra: random.pick(["00", "ffffffff", "0000000100"]) }],
-      [5, { ...step, patch: { at: random.int(0, random.chance(0.5) ? 4 : 30), hex: random.pick(badBytes) } }],
+      [5, { ...step, patch: { at: random.between(0, random.chance(0.5) ? 4 : 30), hex: random.pick(badBytes) } }],
       [1, { ...step, as: other.name, fields: other.fields }],
       [1, { ...step, xid: random.pick([0, -3, -5, 2147483647, -2147483648, 1]) }],
     ]),
@@ -321,7 +322,7 @@ function connect(random, slot) {
   return random.weighted([
     [3, [{ ...base, session: "new" }]],
     [6, [resumeStep]],
-    [3, [{ ...base, session: { of: random.int(0, slots - 1) } }]],
+    [3, [{ ...base, session: { of: random.between(0, slots - 1) } }]],
     [1, [{ ...base, session: "unknown", passwd: random.chance(0.5) ? "right" : wrongPassword }]],
     [2, [{ ...resumeStep, passwd: wrongPassword }, resumeStep]],
     [1, [{ ...resumeStep, zxid: "ahead" }, resumeStep]],
@@ -331,7 +332,7 @@ function connect(random, slot) {
 
 const drop = (_random, slot) => [{ kind: "drop", slot }];
 const closeSession = (_random, slot) => [{ kind: "call", slot, name: "closeSession" }];
-const expire = (random, slot) => [{ kind: "expire", slot, path: `/dying-${random.int(0, 9)}` }];
+const expire = (random, slot) => [{ kind: "expire", slot, path: `/dying-${random.between(0, 9)}` }];
 
 const quotaRoots = ["/q", "/q", "/q/x"];
 
@@ -374,9 +375,9 @@ function watchLifecycle(random, slot) {
   const watchRequest = (opName, typeOf) => ({ kind: "call", slot, name: opName, fields: { path, type: typeOf } });
   const steps = [
     { kind: "call", slot, name, fields: { path, ...fields } },
-    watchRequest("checkWatches", random.chance(0.7) ? type : random.int(1, 5)),
-    ...(random.chance(0.5) ? oneCall(random, random.int(0, slots - 1)) : []),
-    watchRequest("removeWatches", random.chance(0.7) ? type : random.int(1, 5)),
+    watchRequest("checkWatches", random.chance(0.7) ? type : random.between(1, 5)),
+    ...(random.chance(0.5) ? oneCall(random, random.between(0, slots - 1)) : []),
+    watchRequest("removeWatches", random.chance(0.7) ? type : random.between(1, 5)),
     watchRequest("checkWatches", 3),
   ];
   return steps.filter(() => random.chance(0.85));
@@ -426,10 +427,10 @@ function readable(step) {
  * @returns {import("./executor.mjs").Operation[]}
  */
 export function generate({ seed, ops, isReadable = false }) {
-  const random = new SeededRandom(seed);
+  const random = new RandomChoices(new SeededRandom(seed));
   const steps = [];
   for (let count = 0; count < ops; ) {
-    const slot = random.int(0, slots - 1);
+    const slot = random.between(0, slots - 1);
     const generated = random.weighted(operations)(random, slot);
     steps.push(...generated);
     for (const step of generated) count += weightOf(step);

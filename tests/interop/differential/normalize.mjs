@@ -7,8 +7,8 @@
 //
 // Everything else is compared unchanged, including trailing bytes.
 
-import { In } from "../lib/jute.mjs";
-import { readWatcherEvent, responses } from "../lib/records.mjs";
+import { In } from "../lib/dist/jute.js";
+import { readWatcherEvent, responses } from "../lib/dist/records.js";
 import { passwordOf } from "./password.mjs";
 import { Resumptions } from "./resumptions.mjs";
 

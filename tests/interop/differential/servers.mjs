@@ -3,11 +3,11 @@
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startApache } from "../lib/apache.mjs";
-import { superProperties } from "../lib/dump-tree.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { freePort } from "../lib/net.mjs";
-import { startVivarium } from "../lib/vivarium.mjs";
+import { freePort } from "@vivarium/test-support/processes";
+import { startApache } from "../lib/dist/apache.js";
+import { superProperties } from "../lib/dist/dump-tree.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { startVivarium } from "../lib/dist/vivarium.js";
 
 const starters = { apache: startApache, vivarium: startVivarium };
 

@@ -1,8 +1,8 @@
 // Drills that copy data files and put them back, or delete them to start again.
 
 import assert from "node:assert/strict";
-import { superUser } from "../lib/dump-tree.mjs";
-import { freePort, until } from "../lib/net.mjs";
+import { freePort, until } from "@vivarium/test-support/processes";
+import { superUser } from "../lib/dist/dump-tree.js";
 import { missingVoter, rollback } from "./remedies.mjs";
 import { DEADLINE } from "./site.mjs";
 import { apacheTool, logsOf } from "./tools.mjs";

@@ -1,8 +1,8 @@
 // Drills that delete snapshots and logs, as cron jobs and Apache's own tools do.
 
 import { join } from "node:path";
-import { until } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { repoDir } from "../lib/dist/paths.js";
 import { Risk } from "./judge.mjs";
 import { rollback } from "./remedies.mjs";
 import { DEADLINE } from "./site.mjs";

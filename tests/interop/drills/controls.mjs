@@ -8,7 +8,7 @@ import { deserialize, serialize } from "node:v8";
 
 /** @import { Outcome } from "./judge.mjs" */
 
-const IGNORED = [".cache", "node_modules", "__pycache__", "README.md"];
+const IGNORED = [".cache", "dist", "node_modules", "__pycache__", "README.md"];
 
 function filesIn(folder) {
   return readdirSync(folder, { withFileTypes: true })

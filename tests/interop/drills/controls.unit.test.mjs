@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { temporaryDir } from "../lib/suite.mjs";
+import { temporaryDir } from "../lib/dist/suite.js";
 import { Controls } from "./controls.mjs";
 
 const outcome = {
@@ -13,7 +13,7 @@ const outcome = {
 };
 
 for (const { file, isKept } of [
-  { file: "lib/apache.mjs", isKept: false },
+  { file: "lib/src/apache.ts", isKept: false },
   { file: "drills/new.mjs", isKept: false },
   { file: "README.md", isKept: true },
   { file: ".cache/java/Client.class", isKept: true },
@@ -24,7 +24,7 @@ for (const { file, isKept } of [
       mkdirSync(dirname(join(dir, path)), { recursive: true });
       writeFileSync(join(dir, path), text);
     };
-    write("lib/apache.mjs", "3.9.6");
+    write("lib/src/apache.ts", "3.9.6");
     new Controls(dir).set("a drill", outcome);
     write(file, "3.9.7");
     const controls = new Controls(dir);

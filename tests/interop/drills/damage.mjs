@@ -1,8 +1,8 @@
 // Drills with damaged files, and the runbooks for Apache's "Unable to load database on disk".
 
 import { join } from "node:path";
-import { readLog } from "../lib/data-dir.mjs";
-import { until } from "../lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { readLog } from "../lib/dist/data-dir.js";
 import { Risk } from "./judge.mjs";
 import { stopAndRun } from "./remedies.mjs";
 import { DEADLINE } from "./site.mjs";

@@ -7,10 +7,11 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import { superUser } from "../lib/dump-tree.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { freePort, portOf, until } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
+import { freePort, until } from "@vivarium/test-support/processes";
+import { superUser } from "../lib/dist/dump-tree.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { portOf } from "../lib/dist/net.js";
+import { repoDir } from "../lib/dist/paths.js";
 import { CertificateAuthority } from "../tls/certificate-authority.mjs";
 import { probe as probeTls } from "../tls/openssl-probes.mjs";
 import { NETTY } from "../tls/stores.mjs";
@@ -296,7 +297,7 @@ const dataDrills = [
         await site.sh("rm -r $SNAPSHOTS");
         site.configureEnsemble([], [first]);
         await first.launch();
-        await first.process.serving(DEADLINE);
+        await first.process.waitForMode(DEADLINE);
         assert.ok((await command(first, "restore", snapshot)).ok);
         await site.stop();
         await site.sh(`cp -r ${first.dataDir}/version-2 data`, others);
@@ -532,7 +533,7 @@ const operationDrills = [
       configure(site, adminAt(portOf(occupant)));
       await host.launch();
       if (site.kind === "apache") assert.equal((await host.process.exited).code, 4);
-      else await host.process.serving(DEADLINE);
+      else await host.process.waitForMode(DEADLINE);
       configure(site, { "admin.enableServer": false });
       await site.restart();
     },

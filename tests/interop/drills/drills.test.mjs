@@ -2,8 +2,8 @@
 // its version or a test changes.
 
 import { test } from "node:test";
-import { interopDir } from "../lib/paths.mjs";
-import { includeSlow } from "../lib/suite.mjs";
+import { interopDir } from "../lib/dist/paths.js";
+import { includeSlow } from "../lib/dist/suite.js";
 import { Controls } from "./controls.mjs";
 import { judge } from "./judge.mjs";
 import { Site } from "./site.mjs";

@@ -2,12 +2,12 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { quickJvm } from "../lib/apache.mjs";
-import { must, run } from "../lib/command.mjs";
-import { superProperties } from "../lib/dump-tree.mjs";
-import { fourLetterWord } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { servers, temporaryDir } from "../lib/suite.mjs";
+import { fourLetterWord } from "@vivarium/test-support/processes";
+import { quickJvm } from "../lib/dist/apache.js";
+import { must, run } from "../lib/dist/command.js";
+import { superProperties } from "../lib/dist/dump-tree.js";
+import { repoDir } from "../lib/dist/paths.js";
+import { servers, temporaryDir } from "../lib/dist/suite.js";
 
 /** The files that a server may write although it refuses to serve: its lock, and the record of the refusal. */
 const NOT_DATA = ["vivarium.lock", "historyRefused"];
@@ -29,7 +29,7 @@ async function archiveClasses() {
  * Changes to `config`, `properties`, `env` and `enter` take effect at the next start.
  */
 export class Host {
-  /** @type {import("../lib/server-process.mjs").ServerProcess | undefined} the process of the latest start */
+  /** @type {import("@vivarium/test-support/processes").ServerProcess | undefined} the process of the latest start */
   process;
   /**
    * The settings of zoo.cfg. A setting whose value is undefined is left out.
@@ -60,7 +60,7 @@ export class Host {
   }
 
   get isRunning() {
-    return this.process !== undefined && !this.process.hasExited;
+    return this.process !== undefined && !this.process.ended;
   }
 
   /** Writes zoo.cfg if `config` has changed. Otherwise the edits of the server or of the drill stay. */

@@ -1,7 +1,7 @@
 // Drills with signals, restarts and health checks.
 
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { until } from "../lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { IndependentClient } from "../lib/dist/independent-client.js";
 import { Host } from "./host.mjs";
 import { DEADLINE } from "./site.mjs";
 

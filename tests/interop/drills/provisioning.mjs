@@ -1,8 +1,8 @@
 // Drills that set up, resize and rebuild an ensemble by editing zoo.cfg and myid, as provisioning tools do.
 
 import assert from "node:assert/strict";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { freePort } from "../lib/net.mjs";
+import { freePort } from "@vivarium/test-support/processes";
+import { IndependentClient } from "../lib/dist/independent-client.js";
 import { Risk } from "./judge.mjs";
 import { allowVote, EPOCH_FILES, memberAsStandalone, missingVoter } from "./remedies.mjs";
 

@@ -3,10 +3,11 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { dumpTree } from "../lib/dump-tree.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { freePort, sleep, until } from "../lib/net.mjs";
-import { temporaryDir } from "../lib/suite.mjs";
+import { freePort, until } from "@vivarium/test-support/processes";
+import { dumpTree } from "../lib/dist/dump-tree.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { sleep } from "../lib/dist/net.js";
+import { temporaryDir } from "../lib/dist/suite.js";
 import { Host } from "./host.mjs";
 
 /**

@@ -3,10 +3,10 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { javaArgs } from "../lib/apache.mjs";
-import { must } from "../lib/command.mjs";
-import { filesOf } from "../lib/data-dir.mjs";
-import { until } from "../lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { javaArgs } from "../lib/dist/apache.js";
+import { must } from "../lib/dist/command.js";
+import { filesOf } from "../lib/dist/data-dir.js";
 import { DEADLINE } from "./site.mjs";
 
 /** @import { Host } from "./host.mjs" */

@@ -2,8 +2,8 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { needPrograms } from "../lib/command.mjs";
-import { until } from "../lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { needPrograms } from "../lib/dist/command.js";
 import { Risk } from "./judge.mjs";
 import { stopAndRun } from "./remedies.mjs";
 import { DEADLINE } from "./site.mjs";

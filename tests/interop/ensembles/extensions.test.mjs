@@ -4,24 +4,24 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { until } from "@vivarium/test-support/processes";
 import {
   ConnectionLossError,
   connect,
   NodeExistsError,
   UnimplementedError,
 } from "../../../packages/client/dist/index.js";
-import { startApache } from "../lib/apache.mjs";
-import { readLogs } from "../lib/data-dir.mjs";
-import { compareTrees, dumpTree, superProperties } from "../lib/dump-tree.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { In, Out } from "../lib/jute.mjs";
-import { until } from "../lib/net.mjs";
-import { startProxy } from "../lib/proxy.mjs";
-import { assertNoProblems, step, temporaryDir } from "../lib/suite.mjs";
+import { startApache } from "../lib/dist/apache.js";
+import { readLogs } from "../lib/dist/data-dir.js";
+import { compareTrees, dumpTree, superProperties } from "../lib/dist/dump-tree.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { In, Out } from "../lib/dist/jute.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { startProxy } from "../lib/dist/proxy.js";
+import { assertNoProblems, step, temporaryDir } from "../lib/dist/suite.js";
 import { compareMembers, digestsOf } from "./consistency.mjs";
 
-/** @import { Member } from "../lib/ensemble.mjs" */
+/** @import { Member } from "../lib/dist/mixed-ensemble.js" */
 
 const [OK, UNIMPLEMENTED, NONODE, NOTEMPTY] = [0, -6, -101, -111];
 const [ERROR_TXN, MULTI] = [-1, 14];

@@ -5,10 +5,10 @@
 
 import { rmSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { javaClasspath } from "../lib/apache.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { sleep } from "../lib/net.mjs";
+import { javaClasspath } from "../lib/dist/apache.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { sleep } from "../lib/dist/net.js";
 
 const config = { tickTime: 2000, initLimit: 10, syncLimit: 5, maxClientCnxns: 0 };
 const RETRY_MS = 2;
@@ -28,7 +28,7 @@ class Writer {
     this.#stopped = true;
   }
 
-  /** @param {import("../lib/ensemble.mjs").Ensemble} ensemble */
+  /** @param {import("../lib/dist/mixed-ensemble.js").MixedEnsemble} ensemble */
   async run(ensemble) {
     let session = {};
     for (let turn = 0; !this.#stopped; turn++) {
@@ -81,7 +81,7 @@ async function gaps(kind, rounds) {
     await writing;
   } finally {
     await ensemble.kill();
-    rmSync(ensemble.dir, { recursive: true, force: true });
+    rmSync(ensemble.directory, { recursive: true, force: true });
   }
   return all.sort((a, b) => a - b);
 }

@@ -1,4 +1,4 @@
-import { IndependentClient } from "../lib/independent-client.mjs";
+import { IndependentClient } from "../lib/dist/independent-client.js";
 
 const CHILDREN = 1000;
 const WINDOW = 2000;

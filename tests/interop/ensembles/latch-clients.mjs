@@ -7,9 +7,9 @@
 
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { javaArgs } from "../lib/apache.mjs";
-import { until } from "../lib/net.mjs";
-import { cached } from "../lib/paths.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { javaArgs } from "../lib/dist/apache.js";
+import { cached } from "../lib/dist/paths.js";
 
 const SESSION_TIMEOUT_MS = 30_000;
 const WAIT = { timeoutMs: 120_000, everyMs: 10 };
@@ -70,7 +70,7 @@ export class LatchClients {
   #errorOutput = "";
   #eventCount = 0;
 
-  /** @param {Record<string, unknown>} [properties] system properties of the Java client */
+  /** @param {import("../lib/dist/prepare-server.js").Settings} [properties] system properties of the Java client */
   static async start(properties) {
     const options = { logLevel: "off", extraClasspath: [cached("java", "classes")], properties };
     return new LatchClients(await javaArgs("LatchClients", [String(SESSION_TIMEOUT_MS)], options));

@@ -4,18 +4,19 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { must } from "../lib/command.mjs";
-import { superProperties, superUser } from "../lib/dump-tree.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { freePort, sleep } from "../lib/net.mjs";
-import { cliPackageIn, repoDir } from "../lib/paths.mjs";
-import { assertNoProblems, step, temporaryDir } from "../lib/suite.mjs";
+import { freePort } from "@vivarium/test-support/processes";
+import { must } from "../lib/dist/command.js";
+import { superProperties, superUser } from "../lib/dist/dump-tree.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { sleep } from "../lib/dist/net.js";
+import { cliPackageIn, repoDir } from "../lib/dist/paths.js";
+import { assertNoProblems, step, temporaryDir } from "../lib/dist/suite.js";
 import { testdata } from "../tls/stores.mjs";
 import { LatchClients } from "./latch-clients.mjs";
 import { WriterProcess } from "./writers.mjs";
 
-/** @import { Member } from "../lib/ensemble.mjs" */
+/** @import { Member } from "../lib/dist/mixed-ensemble.js" */
 
 const config = { tickTime: 2000, initLimit: 10, syncLimit: 5, reconfigEnabled: true };
 /** Only `--long` runs with the defaults of these timeouts, which a busy machine can exceed. */
@@ -55,7 +56,7 @@ const changes = [
 /**
  * Moves the leader while one client of each library writes on each member. None may notice, also at its next write.
  * @param {import("node:test").TestContext} t
- * @param {import("../lib/ensemble.mjs").Ensemble} ensemble
+ * @param {import("../lib/dist/mixed-ensemble.js").MixedEnsemble} ensemble
  */
 async function moveLeaderUnderWriters(t, ensemble, rounds) {
   const folder = "/written";

@@ -11,10 +11,10 @@
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { until } from "@vivarium/test-support/processes";
 import { clients } from "../clients.mjs";
-import { javaArgs } from "../lib/apache.mjs";
-import { until } from "../lib/net.mjs";
-import { cached, interopDir } from "../lib/paths.mjs";
+import { javaArgs } from "../lib/dist/apache.js";
+import { cached, interopDir } from "../lib/dist/paths.js";
 
 const here = join(interopDir, "ensembles");
 const programs = {

@@ -1,8 +1,8 @@
 // Mixed ensembles of Apache and Vivarium servers under load. Each implementation leads in turn. Meanwhile, members are
 // killed, lose their data, fall behind the leader, and truncate their logs.
 
-import { PREVIOUS_APACHE_VERSION } from "../lib/apache.mjs";
-import { until } from "../lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { PREVIOUS_APACHE_VERSION } from "../lib/dist/apache.js";
 import { oracle } from "./oracle.mjs";
 import { repair } from "./repair.mjs";
 import { restrictedVotes } from "./restricted-votes.mjs";
@@ -155,7 +155,7 @@ const severalAddresses = {
   },
 };
 
-/** @param {import("../lib/ensemble.mjs").Member} member */
+/** @param {import("../lib/dist/mixed-ensemble.js").Member} member */
 const observersOf = async (member) =>
   Number(/^zk_synced_observers\s+(\d+)/m.exec(await member.fourLetterWord("mntr"))?.[1] ?? 0);
 

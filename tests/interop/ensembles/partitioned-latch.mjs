@@ -5,9 +5,9 @@
 // A case waits for a session to expire, so each has its own ensemble, and all run at once.
 
 import assert from "node:assert/strict";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { Namespaces, namespaceSupportProblem } from "../lib/namespaces.mjs";
-import { temporaryDir } from "../lib/suite.mjs";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { Namespaces, namespaceSupportProblem } from "../lib/dist/namespaces.js";
+import { temporaryDir } from "../lib/dist/suite.js";
 import { LatchClients } from "./latch-clients.mjs";
 
 const TICK_MS = 2000;

@@ -1,8 +1,8 @@
 // Network partitions in a mixed ensemble under load, with each server in its own network namespace. Clients can still
 // reach every server. A partitioned server must stop serving, and must not return stale data after a sync.
 
-import { Namespaces, namespaceSupportProblem } from "../lib/namespaces.mjs";
-import { until } from "../lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { Namespaces, namespaceSupportProblem } from "../lib/dist/namespaces.js";
 import { EnsembleScenario } from "./scenario.mjs";
 
 const kinds = ["vivarium", "vivarium", "apache"];

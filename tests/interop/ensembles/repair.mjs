@@ -3,7 +3,8 @@
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { sleep, until } from "../lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { sleep } from "../lib/dist/net.js";
 import { EnsembleScenario } from "./scenario.mjs";
 
 /**
@@ -26,7 +27,7 @@ function corruptSnapshots({ dataDir }) {
 
 /**
  * @param {EnsembleScenario} scenario
- * @param {import("../lib/ensemble.mjs").Member} member
+ * @param {import("../lib/dist/mixed-ensemble.js").Member} member
  */
 async function expectRepaired(scenario, member, quarantines) {
   await member.serving();

@@ -3,12 +3,12 @@
 
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
-import { filesOf } from "../lib/data-dir.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { until } from "../lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { filesOf } from "../lib/dist/data-dir.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
 import { EnsembleScenario } from "./scenario.mjs";
 
-/** @import { Member } from "../lib/ensemble.mjs" */
+/** @import { Member } from "../lib/dist/mixed-ensemble.js" */
 
 const DEADLINE = { timeoutMs: 90_000 };
 /** The watermark must stay below the corrupt record, or the member would repair itself instead. */

@@ -1,14 +1,15 @@
 import { rmSync } from "node:fs";
-import { isResumption, readLogs } from "../lib/data-dir.mjs";
-import { superProperties } from "../lib/dump-tree.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { sleep, until } from "../lib/net.mjs";
-import { assertNoProblems, step } from "../lib/suite.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { isResumption, readLogs } from "../lib/dist/data-dir.js";
+import { superProperties } from "../lib/dist/dump-tree.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { sleep } from "../lib/dist/net.js";
+import { assertNoProblems, step } from "../lib/dist/suite.js";
 import { compareMembers } from "./consistency.mjs";
 import { Load } from "./load.mjs";
 
-/** @import { EnsembleOptions, Member } from "../lib/ensemble.mjs" */
+/** @import { EnsembleOptions, Member } from "../lib/dist/mixed-ensemble.js" */
 
 /** Exit codes of a server that the test stopped or killed. Apache exits with 12 or 13 when it rejects its leader. */
 const EXPECTED_EXIT_CODES = new Set([null, 0, 143]);
@@ -18,7 +19,7 @@ const EXPECTED_EXIT_CODES = new Set([null, 0, 143]);
  * checks the invariants that must hold after any sequence of faults.
  */
 export class EnsembleScenario {
-  /** @type {import("../lib/ensemble.mjs").Ensemble} */
+  /** @type {import("../lib/dist/mixed-ensemble.js").MixedEnsemble} */
   ensemble;
   /** @type {Load} */
   load;
@@ -35,7 +36,7 @@ export class EnsembleScenario {
   /**
    * @param {{t: import("node:test").TestContext, kinds: Member["kind"][], observers?: Member["kind"][],
    *   verbose?: boolean, configOf?: (member: Member) => EnsembleOptions["config"],
-   *   namespaces?: import("../lib/namespaces.mjs").Namespaces} &
+   *   namespaces?: import("../lib/dist/namespaces.js").Namespaces} &
    *   Pick<EnsembleOptions, "dir" | "properties" | "config" | "loopbacks" | "vivarium" | "version">} options
    *   `kinds` and `observers` list each server's implementation
    */
@@ -150,7 +151,7 @@ export class EnsembleScenario {
       throw error;
     } finally {
       const keep = this.verbose && (hasFailed || this.#hasFailedCheck);
-      if (keep) console.log(`${this.recentOutput}\nkept the data directories in ${this.ensemble?.dir}`);
+      if (keep) console.log(`${this.recentOutput}\nkept the data directories in ${this.ensemble?.directory}`);
       await this.end({ keep });
     }
   }
@@ -341,7 +342,7 @@ export class EnsembleScenario {
   async end({ keep = false } = {}) {
     this.load?.kill();
     await this.ensemble?.kill();
-    if (!keep && this.ensemble) rmSync(this.ensemble.dir, { recursive: true, force: true });
+    if (!keep && this.ensemble) rmSync(this.ensemble.directory, { recursive: true, force: true });
   }
 
   /** The last lines of each member's output, for diagnosing a failure. */

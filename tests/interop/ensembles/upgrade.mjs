@@ -4,8 +4,8 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../lib/net.mjs";
-import { cached, cliPackageIn, repoDir } from "../lib/paths.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { cached, cliPackageIn, repoDir } from "../lib/dist/paths.js";
 import { EnsembleScenario } from "./scenario.mjs";
 
 /**

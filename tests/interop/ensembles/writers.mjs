@@ -9,9 +9,9 @@
 import { spawn } from "node:child_process";
 import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
-import { javaArgs } from "../lib/apache.mjs";
-import { until } from "../lib/net.mjs";
-import { cached, interopDir } from "../lib/paths.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { javaArgs } from "../lib/dist/apache.js";
+import { cached, interopDir } from "../lib/dist/paths.js";
 
 const SESSION_TIMEOUT_MS = 30_000;
 const RESPONSE_TIMEOUT_MS = 120_000;

@@ -4,19 +4,21 @@
 import { randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { SeededRandom } from "../differential/random.mjs";
-import { superProperties } from "../lib/dump-tree.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { Namespaces, namespaceSupportProblem } from "../lib/namespaces.mjs";
-import { sleep, until } from "../lib/net.mjs";
-import { assertNoProblems, temporaryDir } from "../lib/suite.mjs";
+import { SeededRandom } from "@vivarium/core/runtime";
+import { until } from "@vivarium/test-support/processes";
+import { RandomChoices } from "@vivarium/test-support/random-choices";
+import { superProperties } from "../lib/dist/dump-tree.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { Namespaces, namespaceSupportProblem } from "../lib/dist/namespaces.js";
+import { sleep } from "../lib/dist/net.js";
+import { assertNoProblems, temporaryDir } from "../lib/dist/suite.js";
 import { checkCreatedNodes } from "./created-nodes.mjs";
 import { longTimeouts, moveLeader } from "./leader-changes.mjs";
 import { previousCheckout } from "./upgrade.mjs";
 import { WriterProcess } from "./writers.mjs";
 
-/** @import { Ensemble, Member } from "../lib/ensemble.mjs" */
+/** @import { MixedEnsemble, Member } from "../lib/dist/mixed-ensemble.js" */
 /** @import { Writer } from "./writers.mjs" */
 
 const REPLAY_COUNTER = "requests_replayed";
@@ -124,7 +126,7 @@ class WritesInFlight {
   #net;
   #random;
 
-  /** @param {{ensemble: Ensemble, net: Namespaces, random: SeededRandom}} options */
+  /** @param {{ensemble: MixedEnsemble, net: Namespaces, random: RandomChoices}} options */
   constructor({ ensemble, net, random }) {
     this.#ensemble = ensemble;
     this.#net = net;
@@ -163,7 +165,7 @@ class WritesInFlight {
     if (fault.precedesWrites) await fault.begin(target);
     let isOver = false;
     const inject = async () => {
-      if (!fault.precedesWrites) await sleep(this.#random.int(5, 40)).then(() => fault.begin(target));
+      if (!fault.precedesWrites) await sleep(this.#random.between(5, 40)).then(() => fault.begin(target));
       await fault.end(target);
       await this.#recover();
     };
@@ -176,7 +178,7 @@ class WritesInFlight {
       for (let batch = 1; !isOver; batch++) {
         await writer.create(folder, countOf(index));
         const maxPauseMs = batch < RAPID_BATCHES ? MAX_PAUSE_MS.rapid : MAX_PAUSE_MS.slow;
-        await Promise.race([sleep(this.#random.int(0, maxPauseMs)), injected]);
+        await Promise.race([sleep(this.#random.between(0, maxPauseMs)), injected]);
       }
       // The next round starts with every client connected.
       while (!(await writer.create(folder)));
@@ -304,7 +306,7 @@ async function run({ t, long, verbose }, earlierSids) {
   const seed = Number(process.env.SEED ?? randomInt(1, 1_000_000_000));
   const rounds = Number(process.env.ROUNDS ?? (long ? LONG_ROUNDS : SHORT_ROUNDS));
   t.diagnostic(`SEED=${seed} ROUNDS=${rounds}`);
-  const scenario = new WritesInFlight({ ensemble, net, random: new SeededRandom(seed) });
+  const scenario = new WritesInFlight({ ensemble, net, random: new RandomChoices(new SeededRandom(seed)) });
   const processes = await WriterProcess.startAll(t);
   await scenario.connect(processes);
 

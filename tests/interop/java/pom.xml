@@ -7,7 +7,7 @@
   <version>1</version>
   <packaging>jar</packaging>
   <properties>
-    <!-- lib/apache.mjs overrides this with the release that it needs. -->
+    <!-- lib/src/apache.ts overrides this with the release that it needs. -->
     <zookeeper.version>3.9.6</zookeeper.version>
     <maven.compiler.source>11</maven.compiler.source>
     <maven.compiler.target>11</maven.compiler.target>

@@ -6,10 +6,10 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { portOf } from "../lib/net.mjs";
-import { interopDir } from "../lib/paths.mjs";
-import { pipEnvironment } from "../lib/python.mjs";
-import { temporaryDir } from "../lib/suite.mjs";
+import { portOf } from "../lib/dist/net.js";
+import { interopDir } from "../lib/dist/paths.js";
+import { pipEnvironment } from "../lib/dist/python.js";
+import { temporaryDir } from "../lib/dist/suite.js";
 
 const CHDB_VERSION = "26.9.0";
 const QUERY_TIMEOUT_MS = 120_000;

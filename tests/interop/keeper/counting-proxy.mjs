@@ -2,8 +2,8 @@
 
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
-import { In } from "../lib/jute.mjs";
-import { portOf } from "../lib/net.mjs";
+import { In } from "../lib/dist/jute.js";
+import { portOf } from "../lib/dist/net.js";
 
 const MULTI = 14;
 const MULTI_READ = 22;

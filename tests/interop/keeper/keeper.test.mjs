@@ -5,12 +5,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { until } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { includeSlow, temporaryDir } from "../lib/suite.mjs";
-import { startVivarium } from "../lib/vivarium.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { repoDir } from "../lib/dist/paths.js";
+import { includeSlow, temporaryDir } from "../lib/dist/suite.js";
+import { startVivarium } from "../lib/dist/vivarium.js";
 import { ClickHouse, installClickHouse, sectionFor, startBucket } from "./clickhouse.mjs";
 import { startCountingProxy } from "./counting-proxy.mjs";
 

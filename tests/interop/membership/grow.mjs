@@ -3,18 +3,18 @@
 
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "@vivarium/test-support/processes";
 import { compareMembers } from "../ensembles/consistency.mjs";
 import { Load } from "../ensembles/load.mjs";
-import { must } from "../lib/command.mjs";
-import { superProperties, superUser } from "../lib/dump-tree.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { until } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { assertNoProblems, step } from "../lib/suite.mjs";
+import { must } from "../lib/dist/command.js";
+import { superProperties, superUser } from "../lib/dist/dump-tree.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { repoDir } from "../lib/dist/paths.js";
+import { assertNoProblems, step } from "../lib/dist/suite.js";
 import { tools } from "./tools.mjs";
 
-/** @import { Ensemble } from "../lib/ensemble.mjs" */
+/** @import { MixedEnsemble } from "../lib/dist/mixed-ensemble.js" */
 
 const bin = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 const config = { reconfigEnabled: true, standaloneEnabled: false, maxClientCnxns: 0, maxSessionTimeout: 40_000 };
@@ -41,7 +41,7 @@ function filesOf({ dataDir }) {
 
 /**
  * Waits until all running members have these voters, the same configuration and the same files.
- * @param {Ensemble} ensemble
+ * @param {MixedEnsemble} ensemble
  */
 async function waitForVoters(ensemble, voters) {
   let lastState = "";
@@ -58,7 +58,7 @@ async function waitForVoters(ensemble, voters) {
 
 /**
  * Runs `vivarium member move-leader`, and names the successor if the command can choose it.
- * @param {Ensemble} ensemble
+ * @param {MixedEnsemble} ensemble
  */
 async function moveLeader(ensemble, voters) {
   const leader = await ensemble.leader();
@@ -189,6 +189,6 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
   } finally {
     load?.kill();
     await ensemble.kill();
-    rmSync(ensemble.dir, { recursive: true, force: true });
+    rmSync(ensemble.directory, { recursive: true, force: true });
   }
 }

@@ -3,15 +3,15 @@
 
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fourLetterWord, until } from "@vivarium/test-support/processes";
 import { compareMembers } from "../ensembles/consistency.mjs";
 import { Load } from "../ensembles/load.mjs";
-import { javaArgs } from "../lib/apache.mjs";
-import { run } from "../lib/command.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { fourLetterWord, until } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { prepareServer } from "../lib/server-process.mjs";
-import { assertNoProblems, step } from "../lib/suite.mjs";
+import { javaArgs } from "../lib/dist/apache.js";
+import { run } from "../lib/dist/command.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { repoDir } from "../lib/dist/paths.js";
+import { prepareServer } from "../lib/dist/prepare-server.js";
+import { assertNoProblems, step } from "../lib/dist/suite.js";
 
 const bin = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 const quote = (extraArgs) => extraArgs.map((word) => `'${word}'`).join(" ");
@@ -75,7 +75,7 @@ export async function migrate(t) {
       await run(scripts.get(member), ["start"]);
       // The server is not a child process, so it can be observed only through four-letter words.
       member.process = /** @type {typeof member.process} */ ({
-        hasExited: false,
+        ended: false,
         fourLetterWord: (name) => fourLetterWord(member.port, name),
       });
     }
@@ -115,6 +115,6 @@ export async function migrate(t) {
         cwd: member.dataDir,
       });
     }
-    rmSync(ensemble.dir, { recursive: true, force: true });
+    rmSync(ensemble.directory, { recursive: true, force: true });
   }
 }

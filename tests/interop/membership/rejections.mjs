@@ -3,10 +3,10 @@
 
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
-import { superProperties, superUser } from "../lib/dump-tree.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { until } from "../lib/net.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { superProperties, superUser } from "../lib/dist/dump-tree.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
 
 const server = (sid, rest = "") => `server.${sid}=10.1.1.${sid}:2888:3888${rest}`;
 
@@ -83,7 +83,7 @@ async function errorCodesOf(kind, { servers, standaloneEnabled }) {
     }
   } finally {
     await ensemble.kill();
-    rmSync(ensemble.dir, { recursive: true, force: true });
+    rmSync(ensemble.directory, { recursive: true, force: true });
   }
   return errorCodes;
 }

@@ -3,11 +3,11 @@
 
 import { join } from "node:path";
 import { connect } from "../../../packages/client/dist/index.js";
-import { javaArgs } from "../lib/apache.mjs";
-import { run } from "../lib/command.mjs";
-import { superUser } from "../lib/dump-tree.mjs";
-import { cached, interopDir } from "../lib/paths.mjs";
-import { Shell, zkCliConnected } from "../lib/shell.mjs";
+import { javaArgs } from "../lib/dist/apache.js";
+import { run } from "../lib/dist/command.js";
+import { superUser } from "../lib/dist/dump-tree.js";
+import { cached, interopDir } from "../lib/dist/paths.js";
+import { Shell, zkCliConnected } from "../lib/dist/shell.js";
 
 /** @typedef {{joining?: string[], leaving?: number[], members?: string[]}} Change */
 

@@ -2,16 +2,16 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { readLogs } from "../lib/data-dir.mjs";
-import { freePort, until } from "../lib/net.mjs";
-import { op } from "../lib/records.mjs";
+import { freePort, until } from "@vivarium/test-support/processes";
+import { readLogs } from "../lib/dist/data-dir.js";
+import { op } from "../lib/dist/records.js";
 import { expectRefusalsForMemory } from "./refusals.mjs";
 import { describeMember, Session } from "./session.mjs";
 import { WAIT } from "./settings.mjs";
 
 /** @typedef {import("./round.mjs").Round} Round */
 
-/** @param {import("../lib/ensemble.mjs").Member} member */
+/** @param {import("../lib/dist/mixed-ensemble.js").Member} member */
 const end = (member, signal) => (signal === "SIGTERM" ? member.stop() : member.kill());
 
 /** @param {Round} round */

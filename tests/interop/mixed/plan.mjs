@@ -1,7 +1,8 @@
 // Derives a round's members, settings and faults from its seed. The combinations are enumerated, not drawn, so that any
 // `FULL_COVERAGE_ROUNDS` consecutive seeds contain each of them.
 
-import { SeededRandom } from "../differential/random.mjs";
+import { SeededRandom } from "@vivarium/core/runtime";
+import { RandomChoices } from "@vivarium/test-support/random-choices";
 
 const [A, V] = /** @type {const} */ (["apache", "vivarium"]);
 
@@ -43,8 +44,21 @@ const learnerFaults = [
 /** The number of combinations of a layout, a kind of security, and local sessions on or off. */
 export const FULL_COVERAGE_ROUNDS = layouts.length * securities.length * 2;
 
-/** The rounds that run without `--long`. */
-export const SAMPLE_SEEDS = [3, 13, 15];
+/** The rounds that run without `--long`. Their choices are fixed, so they do not depend on the random sequence. */
+const sample = new Map([
+  [
+    3,
+    {
+      localSessions: "upgrading",
+      snapCount: 500,
+      firstFault: { name: "restartLearner", signal: "SIGKILL", missedWrites: 600, sid: 2 },
+    },
+  ],
+  [13, { localSessions: "upgrading", snapCount: 100_000, firstFault: { name: "floodLeader" } }],
+  [15, { localSessions: "off", snapCount: 2000, firstFault: { name: "restartLearner", signal: "SIGKILL", sid: 5 } }],
+]);
+
+export const SAMPLE_SEEDS = [...sample.keys()];
 
 /**
  * @typedef {object} Plan
@@ -59,26 +73,32 @@ export const SAMPLE_SEEDS = [3, 13, 15];
  * @property {boolean} [isControl]
  */
 
+/** Draws the choices that are not enumerated. */
+function drawChoices(seed, voters) {
+  const random = new RandomChoices(new SeededRandom(seed));
+  const isFlooded = voters[0] === A && voters[2] === V && random.chance(0.5);
+  return {
+    localSessions: random.pick(["upgrading", "upgrading", "on"]),
+    snapCount: random.pick([500, 2000, 100_000]),
+    firstFault: isFlooded ? { name: "floodLeader" } : { ...random.pick(learnerFaults), sid: random.pick([1, 2, 4, 5]) },
+  };
+}
+
 /** @returns {Plan} */
 export function planRound(seed) {
-  const random = new SeededRandom(seed);
   const layout = seed % layouts.length;
   // A layout comes up eight times in a full cycle. Adding its number makes consecutive seeds differ in every respect.
   const pass = Math.floor(seed / layouts.length);
   const hasLocalSessions = Math.floor((pass + 5 * layout) / securities.length) % 2 === 1;
-  const { voters } = layouts[layout];
-  const isFlooded = voters[0] === A && voters[2] === V && random.chance(0.5);
+  const { localSessions, snapCount, firstFault } = sample.get(seed) ?? drawChoices(seed, layouts[layout].voters);
   return {
     seed,
     ...layouts[layout],
     observers: [A, V],
     security: securities[(pass + layout) % securities.length],
-    localSessions: hasLocalSessions ? random.pick(["upgrading", "upgrading", "on"]) : "off",
-    snapCount: random.pick([500, 2000, 100_000]),
-    faults: [
-      isFlooded ? { name: "floodLeader" } : { ...random.pick(learnerFaults), sid: random.pick([1, 2, 4, 5]) },
-      leaderFaults[(pass + Math.floor(layout / 2) + 3 * layout) % leaderFaults.length],
-    ],
+    localSessions: hasLocalSessions ? /** @type {Plan["localSessions"]} */ (localSessions) : "off",
+    snapCount,
+    faults: [firstFault, leaderFaults[(pass + Math.floor(layout / 2) + 3 * layout) % leaderFaults.length]],
   };
 }
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { op } from "../lib/records.mjs";
+import { op } from "../lib/dist/records.js";
 import { FULL_COVERAGE_ROUNDS, planRound, SAMPLE_SEEDS } from "./plan.mjs";
 import { oneOfEach } from "./workload.mjs";
 
@@ -29,6 +29,7 @@ test("the sample has the cases in which Vivarium once harmed an Apache member", 
   const cases = {
     "an Apache follower of Vivarium": ({ voters }) => voters[0] === "apache" && voters[2] === "vivarium",
     "a Vivarium observer master": ({ voters, hasObserverMasters }) => hasObserverMasters && voters[0] === "vivarium",
+    "a flooded Vivarium leader": ({ voters, faults }) => voters[2] === "vivarium" && faults[0].name === "floodLeader",
     "a lost write in a snapshot": ({ voters, faults }) => voters[2] === "apache" && faults[1].isElectedAgain,
     "a lost epoch": ({ voters, faults }) =>
       voters[2] === "apache" && faults[1].isFirstOfEpoch && !faults[1].hasLaterWrite,

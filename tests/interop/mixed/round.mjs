@@ -3,17 +3,19 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SeededRandom } from "../differential/random.mjs";
+import { SeededRandom } from "@vivarium/core/runtime";
+import { until } from "@vivarium/test-support/processes";
+import { RandomChoices } from "@vivarium/test-support/random-choices";
 import { compareMembers } from "../ensembles/consistency.mjs";
-import { Ensemble } from "../lib/ensemble.mjs";
-import { sleep, until } from "../lib/net.mjs";
+import { MixedEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { sleep } from "../lib/dist/net.js";
 import { faults } from "./faults.mjs";
 import { exceedIdentityLimit, exceedRateLimits } from "./refusals.mjs";
 import { describeMember } from "./session.mjs";
 import { configOf, ensembleOptions, WAIT } from "./settings.mjs";
 import { behindLargeTransaction, Workload } from "./workload.mjs";
 
-/** @import { Member } from "../lib/ensemble.mjs" */
+/** @import { Member } from "../lib/dist/mixed-ensemble.js" */
 
 /** The number of steps that each client takes at full speed, at the start and after each fault. */
 const STEADY_STEPS = 25;
@@ -25,7 +27,7 @@ const MAX_PROBLEMS_SHOWN = 12;
 const EXPECTED_EXIT_CODES = new Set([null, 0, 143]);
 
 export class Round {
-  /** @type {Ensemble} */
+  /** @type {MixedEnsemble} */
   ensemble;
   /** @type {Workload} */
   workload;
@@ -46,7 +48,7 @@ export class Round {
   constructor(plan, log) {
     this.#plan = plan;
     this.log = log;
-    this.random = new SeededRandom(plan.seed);
+    this.random = new RandomChoices(new SeededRandom(plan.seed));
   }
 
   get voters() {
@@ -56,7 +58,7 @@ export class Round {
   /** Runs the round. If it fails, the members' files and output are kept, and the error says where. */
   async run() {
     const dir = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), `mixed-${this.#plan.seed}-`));
-    this.ensemble = await Ensemble.create(await ensembleOptions(this.#plan, dir));
+    this.ensemble = await MixedEnsemble.create(await ensembleOptions(this.#plan, dir));
     for (const member of this.ensemble.members) member.config = configOf(member.kind);
     this.workload = new Workload(this.ensemble.members, this.#plan);
     const error = await Promise.race([this.#stages(), this.workload.failure]).catch((caught) => caught);
@@ -154,7 +156,7 @@ export class Round {
 
   /**
    * Runs the clients at full speed, and `action` beside them. No member may drop a client meanwhile.
-   * @param {(leader: import("../lib/ensemble.mjs").Member) => Promise<unknown>} [action]
+   * @param {(leader: import("../lib/dist/mixed-ensemble.js").Member) => Promise<unknown>} [action]
    */
   async steadily(action = async () => {}) {
     const { workload } = this;

@@ -2,11 +2,11 @@
 
 import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { apacheHome, quickJvm } from "../lib/apache.mjs";
-import { superProperties } from "../lib/dump-tree.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { freePort } from "../lib/net.mjs";
-import { temporaryDir } from "../lib/suite.mjs";
+import { freePort } from "@vivarium/test-support/processes";
+import { apacheHome, quickJvm } from "../lib/dist/apache.js";
+import { superProperties } from "../lib/dist/dump-tree.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { temporaryDir } from "../lib/dist/suite.js";
 import { passwordJaas, requiredSasl } from "../sasl/quorum-settings.mjs";
 import { storeSettings, testdata } from "../tls/stores.mjs";
 
@@ -99,7 +99,7 @@ async function classArchive() {
 
 /**
  * @param {import("./plan.mjs").Plan} plan
- * @returns {Promise<import("../lib/ensemble.mjs").EnsembleOptions>}
+ * @returns {Promise<import("../lib/dist/mixed-ensemble.js").EnsembleOptions>}
  */
 export async function ensembleOptions(plan, dir) {
   const kinds = [...plan.voters, ...plan.observers];

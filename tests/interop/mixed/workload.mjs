@@ -1,9 +1,11 @@
 // Clients on every member, which run the operations of the differential test at the same time. In between, they take
 // the steps whose results can be checked without a model of the tree.
 
+import { SeededRandom } from "@vivarium/core/runtime";
+import { until } from "@vivarium/test-support/processes";
+import { RandomChoices } from "@vivarium/test-support/random-choices";
 import { generate } from "../differential/generate.mjs";
-import { SeededRandom } from "../differential/random.mjs";
-import { sleep, until } from "../lib/net.mjs";
+import { sleep } from "../lib/dist/net.js";
 import { describeMember, Session } from "./session.mjs";
 import { RATE_LIMITED_PATH, WAIT } from "./settings.mjs";
 
@@ -71,12 +73,12 @@ class Client {
   #isOnApacheLeader = false;
 
   /**
-   * @param {object} [home] the client's only member; without one, it moves between all members
+   * @param {import("../lib/dist/mixed-ensemble.js").Member} [home] the client's only member; without one, it moves between all members
    * @param {Workload} workload
    */
   constructor(workload, seed, home) {
     this.#workload = workload;
-    this.#random = new SeededRandom(seed);
+    this.#random = new RandomChoices(new SeededRandom(seed));
     this.#script = [{ kind: "burst", calls: oneOfEach }, ...stepsOf(seed, 500)];
     this.#session = new Session(workload);
     this.home = home;
@@ -106,7 +108,8 @@ class Client {
   }
 
   #step() {
-    return this.#random.weighted([
+    /** @type {[weight: number, step: () => Promise<unknown>][]} */
+    const steps = [
       [60, () => this.#generatedStep()],
       [12, () => this.#count()],
       [15, () => this.#syncAndRead()],
@@ -117,7 +120,8 @@ class Client {
       [1, () => this.#session.send([request("createTTL", `${SCRATCH}/ttl-`, { flags: 6, ttl: 100 })])],
       [this.home === undefined ? 8 : 0.5, () => this.#moveWithWritesInFlight()],
       [0.3, () => this.#abandonSession()],
-    ])();
+    ];
+    return this.#random.weighted(steps)();
   }
 
   async #generatedStep() {
@@ -155,7 +159,7 @@ class Client {
   }
 
   async #moveWithWritesInFlight() {
-    await this.#session.send([request("create", `${SCRATCH}/owned-${this.#random.int(0, 30)}`, { flags: 1 })]);
+    await this.#session.send([request("create", `${SCRATCH}/owned-${this.#random.between(0, 30)}`, { flags: 1 })]);
     if (!this.#session.isConnected) return;
     const inFlight = this.#session.send([request("setData", SCRATCH), request("sync", "/")]);
     await this.#connect();
@@ -189,7 +193,7 @@ export class Workload {
   #lastId = 0;
 
   /**
-   * @param {import("../lib/ensemble.mjs").Member[]} members
+   * @param {readonly import("../lib/dist/mixed-ensemble.js").Member[]} members
    * @param {import("./plan.mjs").Plan} plan
    */
   constructor(members, { seed, localSessions }) {

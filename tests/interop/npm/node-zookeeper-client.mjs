@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { AsyncQueue, Checks } from "../lib/checks.mjs";
-import { until } from "../lib/net.mjs";
-import { cacheDir } from "../lib/paths.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { AsyncQueue, Checks } from "../lib/dist/checks.js";
+import { cacheDir } from "../lib/dist/paths.js";
 
 const zookeeper = createRequire(join(cacheDir, "npm", "package.json"))("node-zookeeper-client");
 const { ACL, CreateMode, Event, Exception, Id, Permission, State } = zookeeper;

@@ -12,10 +12,10 @@ import { readInvocation } from "../../../packages/cli/dist/shell/invocation.js";
 import { FakeTerminal } from "../../../packages/cli/dist/testing/fake-terminal.js";
 import { allSettings, parseConfig, parseProperties } from "../../../packages/server/dist/config/index.js";
 import { issue, pemOf } from "../../../packages/server/dist/tls/testing/certificates.js";
-import { must, run } from "../lib/command.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { pipProgram } from "../lib/python.mjs";
-import { includeSlow, temporaryDir } from "../lib/suite.mjs";
+import { must, run } from "../lib/dist/command.js";
+import { repoDir } from "../lib/dist/paths.js";
+import { pipProgram } from "../lib/dist/python.js";
+import { includeSlow, temporaryDir } from "../lib/dist/suite.js";
 import { admits, chartDir, containersOf, needHelm, podOf, selects, template } from "./helm.mjs";
 
 const helm = await needHelm();

@@ -6,10 +6,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { fourLetterWord, freePort } from "@vivarium/test-support/processes";
 import { parse } from "yaml";
-import { must, run } from "../lib/command.mjs";
-import { fourLetterWord, freePort } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
+import { must, run } from "../lib/dist/command.js";
+import { repoDir } from "../lib/dist/paths.js";
 
 const deploy = join(repoDir, "deploy");
 

@@ -4,14 +4,14 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { freePort } from "@vivarium/test-support/processes";
 import { connect } from "../../../packages/client/dist/index.js";
 import { unsupportedMetrics } from "../../../packages/server/dist/metric-tables/testing/unsupported-metrics.js";
-import { startApache } from "../lib/apache.mjs";
-import { aptSource, must, needPrograms, run } from "../lib/command.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { freePort } from "../lib/net.mjs";
-import { cached } from "../lib/paths.mjs";
-import { startVivarium } from "../lib/vivarium.mjs";
+import { startApache } from "../lib/dist/apache.js";
+import { aptSource, must, needPrograms, run } from "../lib/dist/command.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { cached } from "../lib/dist/paths.js";
+import { startVivarium } from "../lib/dist/vivarium.js";
 
 export const className = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
 

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdirSync, realpathSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { must, needPrograms, which } from "../lib/command.mjs";
-import { fourLetterWord, freePort } from "../lib/net.mjs";
-import { cached, repoDir } from "../lib/paths.mjs";
+import { fourLetterWord, freePort } from "@vivarium/test-support/processes";
+import { must, needPrograms, which } from "../lib/dist/command.js";
+import { cached, repoDir } from "../lib/dist/paths.js";
 
 const deploy = join(repoDir, "deploy");
 const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");

@@ -5,11 +5,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { needPrograms } from "../lib/command.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { freePort, until } from "../lib/net.mjs";
-import { repoDir } from "../lib/paths.mjs";
+import { freePort, until } from "@vivarium/test-support/processes";
+import { needPrograms } from "../lib/dist/command.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { repoDir } from "../lib/dist/paths.js";
 import { className } from "./metrics.mjs";
 
 export const rules = join(repoDir, "examples", "monitoring", "alerts.yml");

@@ -8,13 +8,13 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
+import { until } from "@vivarium/test-support/processes";
 import { clients } from "../clients.mjs";
-import { javaArgs } from "../lib/apache.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { until } from "../lib/net.mjs";
-import { cached, interopDir } from "../lib/paths.mjs";
-import { against } from "../lib/suite.mjs";
+import { javaArgs } from "../lib/dist/apache.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { cached, interopDir } from "../lib/dist/paths.js";
+import { against } from "../lib/dist/suite.js";
 
 const programs = {
   "@vivarium/client": async () => [process.execPath, [join(interopDir, "read-only", "reader-vivarium.mjs")]],
@@ -78,7 +78,7 @@ async function testReaders(t, kind) {
   } finally {
     for (const reader of readers) reader.stop();
     await ensemble.kill();
-    rmSync(ensemble.dir, { recursive: true, force: true });
+    rmSync(ensemble.directory, { recursive: true, force: true });
   }
 }
 

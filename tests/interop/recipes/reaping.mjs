@@ -1,8 +1,8 @@
 // Container reaping. The servers delete an empty container node, and some of the other libraries' recipes do not create
 // their parent again, so a shared path must survive an idle period.
 
+import { until } from "@vivarium/test-support/processes";
 import { CreateMode } from "../../../packages/client/dist/index.js";
-import { until } from "../lib/net.mjs";
 
 /** Server properties that make reaping frequent, and remove its rate limit. */
 export const reapingProperties = { "znode.container.checkIntervalMs": 20, "znode.container.maxPerMinute": 1_000_000 };

@@ -4,11 +4,12 @@
 
 import { rmSync } from "node:fs";
 import { test } from "node:test";
+import { until } from "@vivarium/test-support/processes";
 import { connect } from "../../../packages/client/dist/index.js";
 import * as recipes from "../../../packages/recipes/dist/index.js";
 import { recipePartners } from "../clients.mjs";
-import { sleep, until } from "../lib/net.mjs";
-import { against, servers, step } from "../lib/suite.mjs";
+import { sleep } from "../lib/dist/net.js";
+import { against, servers, step } from "../lib/dist/suite.js";
 import { Partner } from "./partner.mjs";
 import { reapingProperties, untilReaped } from "./reaping.mjs";
 import { testCounters, testQueues } from "./values.mjs";

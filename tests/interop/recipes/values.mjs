@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { text } from "../../../packages/client/dist/index.js";
 import { AtomicLong, DelayQueue, PriorityQueue, Queue, SharedCount } from "../../../packages/recipes/dist/index.js";
-import { step } from "../lib/suite.mjs";
+import { step } from "../lib/dist/suite.js";
 import { untilReaped } from "./reaping.mjs";
 
 /** How long to wait for a value. */

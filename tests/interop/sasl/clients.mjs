@@ -11,10 +11,10 @@ import {
 } from "../../../packages/client/dist/index.js";
 import { secureC } from "../c/secure.mjs";
 import { clients } from "../clients.mjs";
-import { javaArgs } from "../lib/apache.mjs";
-import { must, needFiles } from "../lib/command.mjs";
-import { cached, interopDir } from "../lib/paths.mjs";
-import { Shell, zkCliConnected } from "../lib/shell.mjs";
+import { javaArgs } from "../lib/dist/apache.js";
+import { must, needFiles } from "../lib/dist/command.js";
+import { cached, interopDir } from "../lib/dist/paths.js";
+import { Shell, zkCliConnected } from "../lib/dist/shell.js";
 
 /**
  * @typedef {object} Login a user with a password or a keytab, or only a token

@@ -4,9 +4,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { until } from "@vivarium/test-support/processes";
 import { connect } from "../../../packages/client/dist/index.js";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { sleep, until } from "../lib/net.mjs";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { sleep } from "../lib/dist/net.js";
 import { REALM } from "./kdc.mjs";
 import { passwordJaas, requiredSasl } from "./quorum-settings.mjs";
 
@@ -29,7 +30,7 @@ const kinds = {
 
 /**
  * Writes one node through any server that has a quorum.
- * @param {import("../lib/ensemble.mjs").Ensemble} ensemble
+ * @param {import("../lib/dist/mixed-ensemble.js").MixedEnsemble} ensemble
  */
 async function write(ensemble) {
   const zk = await connect(ensemble.connectString, { connectTimeoutMs: 30_000 });
@@ -75,7 +76,7 @@ function checks(kdc, keyTab) {
     }
     all[`a server with a wrong password is rejected, ${leadership}`] = () =>
       withEnsemble({ jaas: passwordJaas("secret"), kind, config: strict, kdc }, async (ensemble) => {
-        const wrong = join(ensemble.dir, "wrong.conf");
+        const wrong = join(ensemble.directory, "wrong.conf");
         writeFileSync(wrong, passwordJaas("guess"));
         for (const member of [ensemble.member(1), ensemble.member(2)]) {
           await member.stop();

@@ -5,11 +5,11 @@ import assert from "node:assert/strict";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { until } from "@vivarium/test-support/processes";
 import { connect } from "../../../packages/client/dist/index.js";
-import { startApache } from "../lib/apache.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { until } from "../lib/net.mjs";
-import { temporaryDir } from "../lib/suite.mjs";
+import { startApache } from "../lib/dist/apache.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { temporaryDir } from "../lib/dist/suite.js";
 
 const ADVICE = /zookeeper\.fips-mode=false/;
 const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule required";

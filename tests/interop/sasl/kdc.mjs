@@ -4,8 +4,8 @@ import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { must, needPrograms } from "../lib/command.mjs";
-import { freePort, until } from "../lib/net.mjs";
+import { freePort, until } from "@vivarium/test-support/processes";
+import { must, needPrograms } from "../lib/dist/command.js";
 
 export const REALM = "VIVARIUM.TEST";
 

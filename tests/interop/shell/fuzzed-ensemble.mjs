@@ -7,10 +7,10 @@ import { connect, createServer } from "node:net";
 import { formatMembership, parseMembership } from "../../../packages/core/dist/protocol/index.js";
 import { applyReconfig } from "../../../packages/server/dist/zab/reconfiguration.js";
 import { TestServer } from "../../../packages/testkit/dist/index.js";
-import { digestId, superProperties, superUser } from "../lib/dump-tree.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
-import { In, Out } from "../lib/jute.mjs";
-import { encodeRequest } from "../lib/records.mjs";
+import { digestId, superProperties, superUser } from "../lib/dist/dump-tree.js";
+import { IndependentClient } from "../lib/dist/independent-client.js";
+import { In, Out } from "../lib/dist/jute.js";
+import { encodeRequest } from "../lib/dist/records.js";
 
 export const serverLine = (id) => `server.${id}=127.0.0.1:288${id}:388${id};218${id}`;
 

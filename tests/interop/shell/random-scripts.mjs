@@ -120,7 +120,7 @@ const COMMANDS = [
 ];
 
 /**
- * @typedef {import("../differential/random.mjs").SeededRandom} SeededRandom
+ * @typedef {import("@vivarium/test-support/random-choices").RandomChoices} RandomChoices
  * @typedef {object} Script
  * @property {{words: string[], input?: string}[]} lines `input` is the text for standard input. A single line without it
  *   is passed as arguments.
@@ -130,7 +130,7 @@ const COMMANDS = [
  */
 
 /**
- * @param {SeededRandom} random
+ * @param {RandomChoices} random
  * @returns {Script}
  */
 export function randomScript(random) {
@@ -183,7 +183,7 @@ function randomMembershipFile(random) {
     [`${serverLine(5)}\\n${serverLine(6)}`],
     ["\\u12"],
   ];
-  if (random.chance(0.4)) entries.splice(random.int(0, entries.length), 0, ...random.pick(extras));
+  if (random.chance(0.4)) entries.splice(random.between(0, entries.length), 0, ...random.pick(extras));
   const rewrites = [
     (line) => `  ${line}`,
     (line) => `\t${line}`,
@@ -208,7 +208,7 @@ function randomMembershipFile(random) {
   return text.replaceAll("\n", random.pick(["\n", "\n", "\r\n", "\r"]));
 }
 
-/** @param {SeededRandom} random */
+/** @param {RandomChoices} random */
 function randomCommand(random) {
   const [name, args, options] = random.weighted(COMMANDS.map(([weight, ...command]) => [weight, command]));
   const fill = (word) =>
@@ -216,13 +216,13 @@ function randomCommand(random) {
   const groups = args.map((group) => group.split(" ").map(fill));
   const optionCount = options.length === 0 ? 0 : random.pick([0, 0, 1, 1, 1, 2]);
   for (let count = 0; count < optionCount; count++) {
-    groups.splice(random.int(0, groups.length), 0, random.pick(options).split(" ").map(fill));
+    groups.splice(random.between(0, groups.length), 0, random.pick(options).split(" ").map(fill));
   }
   const rest = groups.flat();
-  const anywhere = () => random.int(0, rest.length - 1);
+  const anywhere = () => random.between(0, rest.length - 1);
   if (random.chance(0.08)) rest.splice(anywhere(), 1);
   if (random.chance(0.15)) rest.push(random.pick(STRAY_WORDS));
-  if (random.chance(0.08)) rest.splice(anywhere(), random.int(0, 1), random.pick(STRAY_WORDS));
+  if (random.chance(0.08)) rest.splice(anywhere(), random.between(0, 1), random.pick(STRAY_WORDS));
   if (random.chance(0.05) && rest.length > 0) rest.push(random.pick(rest));
   return [name, ...rest];
 }

@@ -5,11 +5,11 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { javaArgs } from "../lib/apache.mjs";
-import { run } from "../lib/command.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { against, servers } from "../lib/suite.mjs";
-import { everythingProperties } from "../lib/write-everything.mjs";
+import { javaArgs } from "../lib/dist/apache.js";
+import { run } from "../lib/dist/command.js";
+import { repoDir } from "../lib/dist/paths.js";
+import { against, servers } from "../lib/dist/suite.js";
+import { everythingProperties } from "../lib/dist/write-everything.js";
 import { runBothShells } from "./zk-shell.mjs";
 import { lines } from "./zkcli-lines.mjs";
 

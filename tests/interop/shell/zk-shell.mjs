@@ -2,9 +2,9 @@
 // stream, so stdout and stderr are merged for both.
 
 import { join } from "node:path";
-import { run } from "../lib/command.mjs";
-import { repoDir } from "../lib/paths.mjs";
-import { pipProgram } from "../lib/python.mjs";
+import { run } from "../lib/dist/command.js";
+import { repoDir } from "../lib/dist/paths.js";
+import { pipProgram } from "../lib/dist/python.js";
 import { lines } from "./zk-shell-lines.mjs";
 
 /** The data of a sentinel node, which is read after each command to separate the results. */

@@ -11,12 +11,13 @@ import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
+import { SeededRandom } from "@vivarium/core/runtime";
+import { RandomChoices } from "@vivarium/test-support/random-choices";
 import { runShell } from "../../../packages/cli/dist/shell/run-shell.js";
 import { Sink } from "../../../packages/cli/dist/shell/testing/run-script.js";
-import { SeededRandom } from "../differential/random.mjs";
-import { javaArgs } from "../lib/apache.mjs";
-import { interopDir, repoDir } from "../lib/paths.mjs";
-import { assertNoProblems, long, temporaryDir } from "../lib/suite.mjs";
+import { javaArgs } from "../lib/dist/apache.js";
+import { interopDir, repoDir } from "../lib/dist/paths.js";
+import { assertNoProblems, long, temporaryDir } from "../lib/dist/suite.js";
 import { startFuzzedEnsemble } from "./fuzzed-ensemble.mjs";
 import { knownDifferences } from "./known-differences.mjs";
 import { randomScript } from "./random-scripts.mjs";
@@ -201,7 +202,7 @@ function lineRunAt(lines, at) {
 test(`${SCRIPT_COUNT} random scripts have the same effect as in zkCli (SEED=${seed})`, async (t) => {
   const [runInZkCli, runInOwn] = await Promise.all([startRunner(t, await startZkCli(t)), startRunner(t, ownShell)]);
   const file = join(temporaryDir(), "members.cfg");
-  const random = new SeededRandom(seed);
+  const random = new RandomChoices(new SeededRandom(seed));
   const problems = [];
   const counts = new Map();
   for (const script of [...RARE_SCRIPTS, ...random.list(SCRIPT_COUNT, () => randomScript(random))]) {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { freePort, sleep } from "../lib/net.mjs";
-import { ServerProcess } from "../lib/server-process.mjs";
+import { freePort, ServerProcess } from "@vivarium/test-support/processes";
+import { sleep } from "../lib/dist/net.js";
 
 /**
  * The systems' session timeout. With a shorter one, Solr's client stops reconnecting during the long outage, even
@@ -91,7 +91,7 @@ export class Deployment {
   }
 
   isRunning(name) {
-    return this.#latest(name)?.hasExited === false;
+    return this.#latest(name)?.ended === false;
   }
 
   /** Returns whether the process has exited, and its output contains `message`. */

@@ -5,10 +5,10 @@ import { spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { asFlags, quickJvm } from "../lib/apache.mjs";
-import { AsyncQueue } from "../lib/checks.mjs";
-import { must } from "../lib/command.mjs";
-import { cached, interopDir } from "../lib/paths.mjs";
+import { asFlags, quickJvm } from "../lib/dist/apache.js";
+import { AsyncQueue } from "../lib/dist/checks.js";
+import { must } from "../lib/dist/command.js";
+import { cached, interopDir } from "../lib/dist/paths.js";
 import { TIMEOUT_MS } from "./deployment.mjs";
 import { clientProperties } from "./security.mjs";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Perms } from "../../../packages/core/dist/protocol/index.js";
-import { sleep } from "../lib/net.mjs";
+import { sleep } from "../lib/dist/net.js";
 import { SESSION_MS } from "./deployment.mjs";
 
 /**

@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { replaceBetweenMarks } from "../../../benchmarks/dist/comparison/index.js";
-import { interopDir, repoDir } from "../lib/paths.mjs";
+import { interopDir, repoDir } from "../lib/dist/paths.js";
 import { scenarios } from "./scenarios.mjs";
 import { columns, setups } from "./setups.mjs";
 

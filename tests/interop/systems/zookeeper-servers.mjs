@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
+import { freePort, until } from "@vivarium/test-support/processes";
 import { connect } from "../../../packages/client/dist/index.js";
-import { superProperties, superUser } from "../lib/dump-tree.mjs";
-import { startEnsemble } from "../lib/ensemble.mjs";
-import { freePort, sleep, until } from "../lib/net.mjs";
+import { superProperties, superUser } from "../lib/dist/dump-tree.js";
+import { startEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { sleep } from "../lib/dist/net.js";
 import { LOGIN, serverSettings } from "./security.mjs";
 
 const WAIT_OPTIONS = { timeoutMs: 120_000, everyMs: 300 };

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
-import { must } from "../lib/command.mjs";
-import { portOf } from "../lib/net.mjs";
+import { must } from "../lib/dist/command.js";
+import { portOf } from "../lib/dist/net.js";
 
 const NEW_KEY = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
 const SETTINGS = `[ca]

@@ -4,10 +4,10 @@
 import { join } from "node:path";
 import { CREATOR_ALL_ACL, connect, InvalidACLError } from "../../../packages/client/dist/index.js";
 import { secureC } from "../c/secure.mjs";
-import { javaArgs } from "../lib/apache.mjs";
-import { must } from "../lib/command.mjs";
-import { cached, interopDir } from "../lib/paths.mjs";
-import { Shell } from "../lib/shell.mjs";
+import { javaArgs } from "../lib/dist/apache.js";
+import { must } from "../lib/dist/command.js";
+import { cached, interopDir } from "../lib/dist/paths.js";
+import { Shell } from "../lib/dist/shell.js";
 import { storeSettings, testdata } from "./stores.mjs";
 
 /** Matches zkCli's output for an ACL with one entry. */

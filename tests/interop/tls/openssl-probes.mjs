@@ -3,9 +3,9 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { run } from "../lib/command.mjs";
-import { freePort, until } from "../lib/net.mjs";
-import { temporaryDir } from "../lib/suite.mjs";
+import { freePort, until } from "@vivarium/test-support/processes";
+import { run } from "../lib/dist/command.js";
+import { temporaryDir } from "../lib/dist/suite.js";
 import { CertificateAuthority } from "./certificate-authority.mjs";
 import { NETTY } from "./stores.mjs";
 

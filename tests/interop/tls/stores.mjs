@@ -3,8 +3,8 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "../lib/command.mjs";
-import { repoDir } from "../lib/paths.mjs";
+import { must } from "../lib/dist/command.js";
+import { repoDir } from "../lib/dist/paths.js";
 
 export const PASSWORD = "changeit";
 /** Apache supports client TLS only with this zoo.cfg setting. */

@@ -4,11 +4,11 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
+import { freePort } from "@vivarium/test-support/processes";
 import { prepareSecureC } from "../c/secure.mjs";
 import { clients } from "../clients.mjs";
 import { prepareLoad } from "../ensembles/load.mjs";
-import { freePort } from "../lib/net.mjs";
-import { against, servers, temporaryDir, verbose } from "../lib/suite.mjs";
+import { against, servers, temporaryDir, verbose } from "../lib/dist/suite.js";
 import { allClients } from "./clients.mjs";
 import { tlsRollout } from "./rollout.mjs";
 import { prepareStores, storeSettings, testdata } from "./stores.mjs";
@@ -64,7 +64,7 @@ async function runConfiguration(t, { format, config = {}, isUnified = false, cas
     wait: false,
   });
   try {
-    await server.serving();
+    await server.waitForMode();
     const address = `localhost:${isUnified ? server.port : secureClientPort}`;
     for (const { title, certificate, expected } of cases) {
       for (const client of allClients) {

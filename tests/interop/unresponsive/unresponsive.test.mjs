@@ -8,10 +8,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "../../../packages/client/dist/index.js";
-import { must, needPrograms } from "../lib/command.mjs";
-import { Ensemble } from "../lib/ensemble.mjs";
-import { portOf, sleep } from "../lib/net.mjs";
-import { temporaryDir } from "../lib/suite.mjs";
+import { must, needPrograms } from "../lib/dist/command.js";
+import { MixedEnsemble } from "../lib/dist/mixed-ensemble.js";
+import { portOf, sleep } from "../lib/dist/net.js";
+import { temporaryDir } from "../lib/dist/suite.js";
 import { REALM, startKdc } from "../sasl/kdc.mjs";
 import { requiredSasl } from "../sasl/quorum-settings.mjs";
 import { makeTokens } from "../sasl/tokens.mjs";
@@ -136,7 +136,7 @@ const scenarios = {
   "the KDC, DNS, the OCSP responder and the collector": { frozen: [dns, ocsp, collector, kdcWithKeyTab], others: [] },
 };
 
-/** @param {Ensemble} ensemble */
+/** @param {MixedEnsemble} ensemble */
 async function write(ensemble) {
   const zk = await connect(ensemble.connectString, { connectTimeoutMs: FAILOVER_TIMEOUT_MS });
   await zk.create("/n-", "", { mode: 2 }).finally(() => zk.close());
@@ -149,7 +149,7 @@ for (const [title, { frozen, others }] of Object.entries(scenarios)) {
     for (const setUp of [...frozen, ...others]) services.push(await setUp(t, dir));
     const merged = (partOf) => Object.assign({}, ...services.map(partOf));
     const vivarium = (sid) => ({ env: merged(({ envOf }) => envOf?.(sid)) });
-    const ensemble = await Ensemble.create({ kind: () => "vivarium", dir, vivarium });
+    const ensemble = await MixedEnsemble.create({ kind: () => "vivarium", dir, vivarium });
     t.after(() => ensemble.kill());
     const lines = Object.values(ensemble.serverLines()).map((line, at) => [
       `server.${at + 1}`,

@@ -1,8 +1,8 @@
 // Types commands into Apache's shell, zkCli (ZooKeeperMain). Arguments: host:port of the proxy, control port.
 
-import { javaArgs } from "../lib/apache.mjs";
-import { Checks } from "../lib/checks.mjs";
-import { Shell, zkCliConnected } from "../lib/shell.mjs";
+import { javaArgs } from "../lib/dist/apache.js";
+import { Checks } from "../lib/dist/checks.js";
+import { Shell, zkCliConnected } from "../lib/dist/shell.js";
 
 const [address, controlPort] = process.argv.slice(2);
 const checks = new Checks(Number(controlPort));

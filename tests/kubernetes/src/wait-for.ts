@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "@vivarium/test-support/processes";
 
 type Problems = readonly string[] | boolean;
 
@@ -8,14 +8,17 @@ export async function waitFor(
   check: () => Problems | Promise<Problems>,
   { timeoutMs = 240_000, intervalMs = 250 } = {},
 ): Promise<void> {
-  const deadlineMs = performance.now() + timeoutMs;
-  for (;;) {
+  let problems: readonly string[] = [];
+  const hasNoProblems = async () => {
+    problems = [];
     const result = await check();
-    if (typeof result === "boolean" ? result : result.length === 0) return;
-    if (performance.now() > deadlineMs) {
-      const problems = typeof result === "boolean" ? [] : result;
-      throw new Error([`waited ${timeoutMs / 1000} s for ${what}`, ...problems].join("\n"));
-    }
-    await sleep(intervalMs);
+    if (typeof result === "boolean") return result;
+    problems = result;
+    return result.length === 0;
+  };
+  try {
+    await until(what, hasNoProblems, { timeoutMs, everyMs: intervalMs, retriesErrors: false });
+  } catch (error) {
+    throw problems.length === 0 ? error : new Error([(error as Error).message, ...problems].join("\n"));
   }
 }

@@ -6,7 +6,7 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CLUSTER_ID_FILE } from "@vivarium/server/internal/storage";
-import { freePort, ServerProcess } from "@vivarium/test-support/processes";
+import { describeExit, freePort, ServerProcess } from "@vivarium/test-support/processes";
 import { runVivarium } from "./backup-command.ts";
 import { InvariantViolation } from "./reconcile.ts";
 
@@ -75,7 +75,7 @@ export async function verifyLogs(name: string, dataDir: string, dataLogDir = dat
  * @throws InvariantViolation if the exit code is not 0.
  */
 export async function stopCleanly(name: string, server: ServerProcess | null): Promise<void> {
-  const exitStatus = await server?.stop();
-  if (exitStatus !== "exit code 0")
-    throw new InvariantViolation(`${name} did not exit cleanly on SIGTERM: ${exitStatus}`);
+  const exit = await server?.stop();
+  if (exit?.code !== 0)
+    throw new InvariantViolation(`${name} did not exit cleanly on SIGTERM: ${exit && describeExit(exit)}`);
 }

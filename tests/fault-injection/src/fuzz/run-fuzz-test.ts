@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { CheckingClient, freePort, ServerProcess } from "@vivarium/test-support/processes";
+import { CheckingClient, describeExit, freePort, ServerProcess } from "@vivarium/test-support/processes";
 import { certificates, stores } from "./certificates.ts";
 import { FrameFuzzer, type Fuzzer, HangingConnections, type Target } from "./fuzzer.ts";
 import { HttpFuzzer } from "./http-fuzzer.ts";
@@ -80,8 +80,8 @@ export async function runFuzzTest(options: FuzzOptions): Promise<FuzzReport> {
     await server.waitUntilServing();
     await server.waitForOutput("gateway: listening");
     const report = await fuzzServer(server, { port, securePort, httpPort }, options);
-    const exitStatus = await server.stop();
-    if (exitStatus !== "exit code 0") throw new Error(`the server did not exit cleanly on SIGTERM: ${exitStatus}`);
+    const exit = await server.stop();
+    if (exit.code !== 0) throw new Error(`the server did not exit cleanly on SIGTERM: ${describeExit(exit)}`);
     return report;
   } catch (error) {
     const cause = error as Error;

@@ -6,6 +6,7 @@ import { handshakeExceptions, SeededRandom } from "@vivarium/core/runtime";
 import {
   CheckingClient,
   ConnectionLost,
+  describeExit,
   type EnsembleMember,
   fourLetterWord,
   freePorts,
@@ -172,8 +173,9 @@ class LifeCycleRun {
     await ensemble.kill(leader.id);
     await ensemble.leader();
     for (const { id, process } of ensemble.running) {
-      const status = await process?.stop();
-      if (status !== "exit code 0") throw new Error(`server ${id} did not exit cleanly on SIGTERM: ${status}`);
+      const exit = await process?.stop();
+      if (exit?.code !== 0)
+        throw new Error(`server ${id} did not exit cleanly on SIGTERM: ${exit && describeExit(exit)}`);
     }
     return { configuration, ports: this.#counts, served: this.#served, heapGrowthBytes };
   }

@@ -20,3 +20,9 @@ export function fourLetterWord(port: number, word: string, tls?: ConnectionOptio
     socket.on("close", () => resolve(text));
   });
 }
+
+/** Returns the mode that `srvr` reports, such as "leader", or undefined if the server is not serving or not reachable. */
+export async function serverMode(port: number): Promise<string | undefined> {
+  const text = await fourLetterWord(port, "srvr").catch(() => "");
+  return /^Mode: ([\w-]+)/m.exec(text)?.[1];
+}

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { escapeBackslashes } from "../platform.ts";
 import { createTempDirectory } from "../temp-directory.ts";
-import { fourLetterWord } from "./four-letter-word.ts";
+import { Ensemble } from "./ensemble.ts";
 import { freePorts } from "./free-ports.ts";
 import { type ServerOptions, ServerProcess } from "./server-process.ts";
 
@@ -30,7 +30,6 @@ export interface EnsembleMember {
 
 /** The settings of `forTest`, with which failures are detected quickly. */
 const TEST_SETTINGS = ["tickTime=200", "initLimit=50", "syncLimit=25", "preAllocSize=0"];
-const LEADER_DEADLINE_MS = 20_000;
 
 /**
  * An ensemble of `vivarium server` processes on loopback, each with its own zoo.cfg and data directory.
@@ -40,14 +39,11 @@ const LEADER_DEADLINE_MS = 20_000;
  * for (const id of [1, 2, 3]) ensemble.configure(id, { 1: "participant", 2: "participant", 3: "observer" });
  * await Promise.all([1, 2, 3].map((id) => ensemble.start(id).waitForRole()));
  */
-export class ProcessEnsemble {
-  readonly directory: string;
-  readonly members: readonly EnsembleMember[];
+export class ProcessEnsemble extends Ensemble<EnsembleMember> {
   readonly #settings: readonly string[];
 
-  private constructor(directory: string, members: readonly EnsembleMember[], settings: readonly string[]) {
-    this.directory = directory;
-    this.members = members;
+  private constructor(directory: string, settings: readonly string[]) {
+    super(directory);
     this.#settings = settings;
   }
 
@@ -61,11 +57,11 @@ export class ProcessEnsemble {
     ids: readonly number[],
     settings: readonly string[],
   ): Promise<ProcessEnsemble> {
-    const members: EnsembleMember[] = [];
+    const ensemble = new ProcessEnsemble(directory, settings);
     for (const id of ids) {
       const portSets = [await freePortSet(), await freePortSet()] as const;
       const ownDirectory = join(directory, `server-${id}`);
-      members.push({
+      ensemble.add(id, {
         id,
         portSets,
         port: portSets[0].client,
@@ -75,7 +71,7 @@ export class ProcessEnsemble {
         process: null,
       });
     }
-    return new ProcessEnsemble(directory, members, settings);
+    return ensemble;
   }
 
   /** Like `create`, with a short tick. When the test ends, the servers are killed. */
@@ -89,19 +85,8 @@ export class ProcessEnsemble {
     return ensemble;
   }
 
-  member(id: number): EnsembleMember {
-    const member = this.members.find((candidate) => candidate.id === id);
-    if (member === undefined) throw new Error(`there is no server ${id}`);
-    return member;
-  }
-
   get running(): readonly EnsembleMember[] {
     return this.members.filter(({ process }) => process !== null);
-  }
-
-  /** The connection string for these members. */
-  hosts(...ids: number[]): string {
-    return ids.map((id) => `127.0.0.1:${this.member(id).port}`).join();
   }
 
   /** The value of the member's `server.N` line. */
@@ -157,23 +142,6 @@ export class ProcessEnsemble {
 
   async killAll(): Promise<void> {
     await Promise.all(this.members.map(({ id }) => this.kill(id)));
-  }
-
-  /**
-   * Waits until a member reports that it is the leader.
-   *
-   * @throws Error if no leader is elected within the deadline.
-   */
-  async leader(): Promise<EnsembleMember> {
-    const deadline = performance.now() + LEADER_DEADLINE_MS;
-    while (performance.now() < deadline) {
-      for (const member of this.running) {
-        const output = await fourLetterWord(member.port, "srvr").catch(() => "");
-        if (output.includes("Mode: leader")) return member;
-      }
-      await new Promise((resolve) => setTimeout(resolve, 5));
-    }
-    throw new Error(`no leader was elected within ${LEADER_DEADLINE_MS} ms`);
   }
 }
 

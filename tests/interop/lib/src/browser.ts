@@ -3,8 +3,8 @@
 import { copyFileSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { must, needPrograms, which } from "./command.mjs";
-import { cached, interopDir } from "./paths.mjs";
+import { must, needPrograms, which } from "./command.ts";
+import { cached, interopDir } from "./paths.ts";
 
 /** Chromium's command-line flags. Without them, it keeps trying to reach Google's servers. */
 const quietFlags = [
@@ -15,8 +15,20 @@ const quietFlags = [
   "--disable-dev-shm-usage",
 ];
 
+/** The parts of playwright-core's `Browser` that callers use. That package is installed on demand, without its types. */
+export interface Browser {
+  newContext(options?: object): Promise<unknown>;
+  newPage(options?: object): Promise<unknown>;
+  version(): string;
+  close(): Promise<void>;
+}
+
+interface Playwright {
+  readonly chromium: { launch(options: { executablePath: string | undefined; args: string[] }): Promise<Browser> };
+}
+
 /** Returns the browser, and the source code of axe-core as `axe`. */
-export async function openBrowser() {
+export async function openBrowser(): Promise<{ browser: Browser; axe: string }> {
   await needPrograms(["chromium"], ["chromium", "fonts-dejavu"]);
   const installDir = cached("console");
   const sourceManifest = join(interopDir, "console", "package.json");
@@ -36,10 +48,10 @@ export async function openBrowser() {
     copyFileSync(sourceManifest, installedManifest);
     await must("npm", ["install", "--no-audit", "--no-fund"], { cwd: installDir });
   }
-  const browser = await load("playwright-core").chromium.launch({
+  const browser = await (load("playwright-core") as Playwright).chromium.launch({
     executablePath: which("chromium"),
     // Browsers and the gateway trust localhost more than other names, so some tests need a public name.
     args: [...quietFlags, "--host-resolver-rules=MAP *.example.com 127.0.0.1"],
   });
-  return { browser, axe: load("axe-core").source };
+  return { browser, axe: (load("axe-core") as { source: string }).source };
 }

@@ -2,8 +2,10 @@
 
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { must, needPrograms } from "./command.mjs";
-import { cached, interopDir } from "./paths.mjs";
+import { ServerProcess } from "@vivarium/test-support/processes";
+import { must, needPrograms } from "./command.ts";
+import { cached, interopDir } from "./paths.ts";
+import { prepareServer, type Settings, type StartOptions } from "./prepare-server.ts";
 
 export const quickJvm = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-Xmx512m"];
 
@@ -15,15 +17,16 @@ export const PREVIOUS_APACHE_VERSION = "3.9.5";
 /** The directory whose `lib` holds the jars of a release. Each release has its own, so that jars never mix. */
 export const apacheHome = (version = APACHE_VERSION) => cached(`apache-${version}`);
 
-const classpaths = new Map();
+const classpaths = new Map<string, Promise<string>>();
 
 /** Returns the class path of a release, and fetches its jars first if the pom has changed. */
-export function javaClasspath(version = APACHE_VERSION) {
-  if (!classpaths.has(version)) classpaths.set(version, fetchJars(version));
-  return classpaths.get(version);
+export function javaClasspath(version = APACHE_VERSION): Promise<string> {
+  const classpath = classpaths.get(version) ?? fetchJars(version);
+  classpaths.set(version, classpath);
+  return classpath;
 }
 
-async function fetchJars(version) {
+async function fetchJars(version: string): Promise<string> {
   await needPrograms(["java", "javac", "mvn"], ["default-jdk-headless", "maven"]);
   const lib = join(apacheHome(version), "lib");
   const pom = join(interopDir, "java", "pom.xml");
@@ -40,35 +43,38 @@ async function fetchJars(version) {
   return jars.map((name) => join(lib, name)).join(":");
 }
 
-export const asFlags = (properties = {}) => Object.entries(properties).map(([name, value]) => `-D${name}=${value}`);
+export const asFlags = (properties: Settings = {}) =>
+  Object.entries(properties).map(([name, value]) => `-D${name}=${value}`);
 
-/**
- * Returns the `java` arguments that run a main class with Apache's jars and little logging.
- * @param {string} mainClass
- * @param {string[]} args
- * @param {{properties?: Record<string, unknown>, logLevel?: string, extraClasspath?: string[], jvm?: string[],
- *   version?: string}} [options]
- */
+export interface JavaOptions {
+  /** Java system properties. */
+  readonly properties?: Settings;
+  readonly logLevel?: string;
+  readonly extraClasspath?: readonly string[];
+  /** JVM options. Default: {@link quickJvm}. */
+  readonly jvm?: readonly string[];
+  /** The Apache release. Default: {@link APACHE_VERSION}. */
+  readonly version?: string | undefined;
+}
+
+export type ApacheOptions = StartOptions & JavaOptions;
+
+/** Returns the `java` arguments that run a main class with Apache's jars and little logging. */
 export async function javaArgs(
-  mainClass,
-  args,
-  { properties, logLevel = "warn", extraClasspath = [], jvm = quickJvm, version } = {},
-) {
+  mainClass: string,
+  args: readonly string[],
+  { properties, logLevel = "warn", extraClasspath = [], jvm = quickJvm, version }: JavaOptions = {},
+): Promise<string[]> {
   const path = [...extraClasspath, await javaClasspath(version)].join(":");
   const logging = `-Dorg.slf4j.simpleLogger.defaultLogLevel=${logLevel}`;
   return [...jvm, logging, ...asFlags(properties), "-cp", path, mainClass, ...args];
 }
 
-/**
- * Starts Apache's server as zkServer.sh does (QuorumPeerMain falls back to standalone) and waits until it serves.
- * @param {import("./server-process.mjs").ServerOptions & {logLevel?: string, jvm?: string[], version?: string}} [options]
- */
-export async function startApache(options = {}) {
-  // That module needs the build output, and run.mjs imports this one before it builds.
-  const { prepareServer, ServerProcess } = await import("./server-process.mjs");
+/** Starts Apache's server as zkServer.sh does (QuorumPeerMain falls back to standalone) and waits until it serves. */
+export async function startApache(options: ApacheOptions = {}): Promise<ServerProcess> {
   const { dataDir, port, configFile } = await prepareServer(options);
   const args = await javaArgs("org.apache.zookeeper.server.quorum.QuorumPeerMain", [configFile], options);
   const { inheritOutput, enter } = options;
   const server = new ServerProcess({ name: "apache", port, dataDir, command: "java", args, inheritOutput, enter });
-  return options.wait === false ? server : server.serving();
+  return options.wait === false ? server : server.waitForMode();
 }

@@ -4,40 +4,93 @@
 // It shares no code with Vivarium, unlike the RawClient of tests/support. A bug in our codec therefore cannot hide in both
 // the server and the client that checks it.
 
-import { connect } from "node:net";
-import { In } from "./jute.mjs";
-import { decodeConnectResponse, decodeResponse, encodeConnect, encodeRequest, readWatcherEvent } from "./records.mjs";
+import { connect, type Socket } from "node:net";
+import { In } from "./jute.ts";
+import {
+  type ConnectRequest,
+  type ConnectResponse,
+  decodeConnectResponse,
+  decodeResponse,
+  encodeConnect,
+  encodeRequest,
+  type OpName,
+  type RequestFields,
+  type ResponseValue,
+  readWatcherEvent,
+} from "./records.ts";
 
-const specialXids = { ping: -2, auth: -4, setWatches: -8, setWatches2: -8 };
+const specialXids: Readonly<Record<string, number>> = { ping: -2, auth: -4, setWatches: -8, setWatches2: -8 };
 
-/**
- * @typedef {{xid: number, zxid: bigint, err: number, value?: any, rest?: number, undecodable?: string,
- *   payload: Buffer}} Reply
- * @typedef {{zxid: bigint, type: number, state: number, path: string}} WatchEvent
- */
+export interface Reply<Value = object> {
+  xid: number;
+  zxid: bigint;
+  err: number;
+  /** Absent after an error, and if the body is undecodable. */
+  value?: Value;
+  /** The number of trailing bytes. */
+  rest?: number;
+  /** Why the body could not be decoded. */
+  undecodable?: string;
+  payload: Buffer;
+}
+
+export interface WatchEvent {
+  zxid: bigint;
+  type: number;
+  state: number;
+  path: string | null;
+}
+
+/** A watch event, or a reply and the name of its request. */
+export interface Arrival {
+  readonly event?: WatchEvent;
+  readonly name?: OpName | number;
+  readonly reply?: Reply;
+}
+
+export type OnFrame = (direction: "request" | "response" | "event", op: string, payload: Buffer, value: object) => void;
+
+export interface ClientOptions {
+  readonly port: number;
+  readonly host?: string;
+  readonly onFrame?: OnFrame;
+  /** Whether to fill `arrivals`. */
+  readonly keepArrivals?: boolean;
+}
+
+export interface CallOptions {
+  readonly xid?: number;
+  /** Bytes to append to the request. */
+  readonly raw?: Buffer;
+}
+
+interface Waiter<T> {
+  resolve(value: T): void;
+  reject(error: Error): void;
+}
+
 export class IndependentClient {
-  #socket;
-  #buffered = Buffer.alloc(0);
-  #pending = [];
-  #connectWaiter;
-  #eventWaiters = [];
+  readonly #socket: Socket;
+  #buffered: Buffer = Buffer.alloc(0);
+  readonly #pending: (Waiter<Reply> & { xid: number; name: OpName | number })[] = [];
+  #connectWaiter: Waiter<ConnectResponse> | undefined;
+  readonly #eventWaiters: ((event: WatchEvent) => void)[] = [];
   #lastXid = 0;
-  #pinger;
-  /** @type {WatchEvent[]} events that `nextEvent` has not returned yet */
-  events = [];
-  /** All `{event}` and `{reply, name}` messages in arrival order, for checks of ordering. */
-  arrivals = [];
+  #pinger: NodeJS.Timeout | undefined;
+  readonly whenClosed: Promise<void>;
+  onFrame: OnFrame;
+  keepArrivals: boolean;
+  /** The events that `nextEvent` has not returned yet. */
+  events: WatchEvent[] = [];
+  /** All events and replies in arrival order, for checks of ordering. */
+  arrivals: Arrival[] = [];
   closed = false;
   sessionId = 0n;
-  passwd = Buffer.alloc(16);
+  passwd: Buffer = Buffer.alloc(16);
   timeOut = 0;
   lastZxid = 0n;
 
-  /**
-   * @param {{port: number, host?: string, onFrame?: (direction: "request" | "response" | "event", op: string, payload: Buffer,
-   *   value: any) => void, keepArrivals?: boolean}} options
-   */
-  constructor({ port, host = "127.0.0.1", onFrame = () => {}, keepArrivals = false }) {
+  constructor({ port, host = "127.0.0.1", onFrame = () => {}, keepArrivals = false }: ClientOptions) {
     this.onFrame = onFrame;
     this.keepArrivals = keepArrivals;
     this.#socket = connect(port, host);
@@ -47,20 +100,20 @@ export class IndependentClient {
     this.whenClosed = new Promise((resolve) => {
       this.#socket.on("close", () => {
         this.#closed();
-        resolve(undefined);
+        resolve();
       });
     });
   }
 
   /** Connects and creates or resumes a session. Resolves with the client once the server has responded. */
-  static async connect(options) {
+  static async connect(options: ClientOptions & ConnectRequest): Promise<IndependentClient> {
     const client = new IndependentClient(options);
     await client.establish(options);
     return client;
   }
 
   /** Sends ConnectRequest; resolves with ConnectResponse, or rejects if the server closes instead. */
-  establish(options = {}) {
+  establish(options: ConnectRequest = {}): Promise<ConnectResponse> {
     return new Promise((resolve, reject) => {
       this.#connectWaiter = { resolve, reject };
       const payload = encodeConnect(options);
@@ -70,26 +123,27 @@ export class IndependentClient {
   }
 
   /** Writes one frame: length and payload. */
-  sendFrame(payload) {
+  sendFrame(payload: Buffer): void {
     const frame = Buffer.allocUnsafe(4 + payload.length);
     frame.writeInt32BE(payload.length);
     payload.copy(frame, 4);
     this.sendBytes(frame);
   }
 
-  sendBytes(bytes) {
+  sendBytes(bytes: Uint8Array): void {
     if (!this.#socket.destroyed) this.#socket.write(bytes);
   }
 
   /**
    * Sends one request and resolves with its reply, whatever its error code. Rejects if the connection closes first.
-   * @param {string | number} name an operation name from `records.mjs`, or a numeric op code whose body is the `raw`
-   *   option
-   * @param {object} [fields]
-   * @param {{xid?: number, raw?: Buffer}} [options]
-   * @returns {Promise<Reply>}
+   *
+   * @param name an operation name from `records.ts`, or a numeric op code whose body is the `raw` option
    */
-  call(name, fields = {}, { xid = specialXids[name] ?? ++this.#lastXid, raw } = {}) {
+  call<Name extends OpName | number>(
+    name: Name,
+    fields?: RequestFields<Name>,
+    { xid = specialXids[String(name)] ?? ++this.#lastXid, raw }: CallOptions = {},
+  ): Promise<Reply<ResponseValue<Name>>> {
     return new Promise((resolve, reject) => {
       if (this.closed) {
         reject(new Error(`${name}: connection is closed`));
@@ -97,27 +151,32 @@ export class IndependentClient {
       }
       const head = encodeRequest(xid, name, fields);
       const payload = raw === undefined ? head : Buffer.concat([head, raw]);
-      this.#pending.push({ xid, name, resolve, reject });
-      this.onFrame("request", String(name), payload, fields);
+      this.#pending.push({ xid, name, resolve: (reply) => resolve(reply as Reply<ResponseValue<Name>>), reject });
+      this.onFrame("request", String(name), payload, fields ?? {});
       this.sendFrame(payload);
     });
   }
 
-  /** Like `call`, but returns the reply's value and throws on an error code. */
-  async request(name, fields, options) {
-    const reply = await this.call(name, fields, options);
-    if (reply.err !== 0) throw new Error(`${name} ${JSON.stringify(fields?.path ?? "")}: error ${reply.err}`);
-    return reply.value;
+  /** Like `call`, but returns the reply's value and throws on an error code or an undecodable reply. */
+  async request<Name extends OpName | number>(
+    name: Name,
+    fields?: RequestFields<Name>,
+    options?: CallOptions,
+  ): Promise<ResponseValue<Name>> {
+    const { err, value, undecodable } = await this.call(name, fields, options);
+    if (value !== undefined) return value;
+    const { path = "" } = (fields ?? {}) as { path?: string | null };
+    throw new Error(`${name} ${JSON.stringify(path ?? "")}: ${undecodable ?? `error ${err}`}`);
   }
 
   /** Pings every `everyMs`, so that a long test does not lose its session. */
-  keepAlive(everyMs = 2000) {
+  keepAlive(everyMs = 2000): void {
     this.#pinger = setInterval(() => this.call("ping").catch(() => {}), everyMs);
     this.#pinger.unref();
   }
 
   /** The next watch event, in order of arrival. */
-  nextEvent(timeoutMs = 5000) {
+  nextEvent(timeoutMs = 5000): Promise<WatchEvent> {
     const event = this.events.shift();
     if (event) return Promise.resolve(event);
     return new Promise((resolve, reject) => {
@@ -130,7 +189,7 @@ export class IndependentClient {
   }
 
   /** Closes the session, then waits for the server to close the socket. */
-  async close() {
+  async close(): Promise<void> {
     clearInterval(this.#pinger);
     await this.call("closeSession").catch(() => {});
     await Promise.race([this.whenClosed, new Promise((resolve) => setTimeout(resolve, 1000))]);
@@ -138,12 +197,12 @@ export class IndependentClient {
   }
 
   /** Closes the connection without closing the session. */
-  destroy() {
+  destroy(): void {
     clearInterval(this.#pinger);
     this.#socket.destroy();
   }
 
-  #closed() {
+  #closed(): void {
     this.closed = true;
     clearInterval(this.#pinger);
     const error = new Error("connection closed by the server");
@@ -151,7 +210,7 @@ export class IndependentClient {
     for (const { reject } of this.#pending.splice(0)) reject(error);
   }
 
-  #receive(chunk) {
+  #receive(chunk: Buffer): void {
     this.#buffered = this.#buffered.length === 0 ? chunk : Buffer.concat([this.#buffered, chunk]);
     let offset = 0;
     while (this.#buffered.length - offset >= 4) {
@@ -164,11 +223,11 @@ export class IndependentClient {
     this.#buffered = this.#buffered.subarray(offset);
   }
 
-  #packet(payload) {
+  #packet(payload: Buffer): void {
     if (this.#connectWaiter) {
       const response = decodeConnectResponse(payload);
       this.sessionId = response.sessionId;
-      this.passwd = Buffer.from(response.passwd);
+      this.passwd = Buffer.from(response.passwd ?? []);
       this.timeOut = response.timeOut;
       const { resolve } = this.#connectWaiter;
       this.#connectWaiter = undefined;
@@ -184,25 +243,26 @@ export class IndependentClient {
       return;
     }
     const at = this.#pending.findIndex((request) => request.xid === xid);
-    if (at === -1) {
+    const request = this.#pending[at];
+    if (request === undefined) {
       this.onFrame("response", `unmatched xid ${xid}`, payload, { xid, zxid, err });
       return;
     }
-    const [{ name, resolve }] = this.#pending.splice(at, 1);
-    /** @type {Reply} */
-    const reply = { xid, zxid, err, payload };
+    this.#pending.splice(at, 1);
+    const { name, resolve } = request;
+    const reply: Reply = { xid, zxid, err, payload };
     try {
       if (err === 0) Object.assign(reply, decodeResponse(name, payload.subarray(16)));
       else reply.rest = payload.length - 16;
     } catch (error) {
-      reply.undecodable = error.message;
+      reply.undecodable = (error as Error).message;
     }
     this.onFrame("response", String(name), payload, reply);
     if (this.keepArrivals) this.arrivals.push({ name, reply });
     resolve(reply);
   }
 
-  #event(event, payload) {
+  #event(event: WatchEvent, payload: Buffer): void {
     this.onFrame("event", "notification", payload, event);
     if (this.keepArrivals) this.arrivals.push({ event });
     const waiter = this.#eventWaiters.shift();

@@ -2,18 +2,25 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { must } from "./command.mjs";
-import { freePort } from "./net.mjs";
-import { repoDir } from "./paths.mjs";
-import { ServerProcess } from "./server-process.mjs";
+import { freePort, ServerProcess } from "@vivarium/test-support/processes";
+import { must } from "./command.ts";
+import { repoDir } from "./paths.ts";
 
-/** @param {string[]} extraArgs additional command-line arguments */
-export async function startGateway(server, extraArgs = []) {
+interface GatewayAddress {
+  /** The URL, without a trailing slash. */
+  readonly base: string;
+}
+
+/** @param extraArgs additional command-line arguments */
+export async function startGateway(
+  server: { readonly hostPort: string; readonly dataDir?: string | undefined },
+  extraArgs: readonly string[] = [],
+) {
   const port = await freePort();
   const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
   const args = [program, "gateway", server.hostPort, "--port", String(port), ...extraArgs];
   const base = `http://localhost:${port}`;
-  let running;
+  let running: ServerProcess;
   const start = async () => {
     running = new ServerProcess({
       name: "gateway",
@@ -29,13 +36,8 @@ export async function startGateway(server, extraArgs = []) {
   return { base, start, stop: () => running.stop() };
 }
 
-/**
- * Sets a node's data through a gateway, creating the node and its parents if needed.
- * @param {{base: string}} gateway
- * @param {string} path
- * @param {string | Buffer} [body]
- */
-export async function put({ base }, path, body = "") {
+/** Sets a node's data through a gateway, creating the node and its parents if needed. */
+export async function put({ base }: GatewayAddress, path: string, body: string | Buffer = ""): Promise<void> {
   const response = await fetch(`${base}/v1/nodes${path}?parents=true`, { method: "PUT", body });
   assert.ok(response.ok, `PUT ${path}: ${await response.text()}`);
 }
@@ -43,7 +45,7 @@ export async function put({ base }, path, body = "") {
 const BATCH = 1000;
 
 /** Creates a node with `count` children named n000000, n000001 and so on. `count` must be a multiple of 1,000. */
-export async function putMany(gateway, path, count) {
+export async function putMany(gateway: GatewayAddress, path: string, count: number): Promise<void> {
   await put(gateway, path);
   for (let from = 0; from < count; from += BATCH) {
     const operations = Array.from({ length: BATCH }, (_, nth) => {

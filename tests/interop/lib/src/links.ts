@@ -4,55 +4,76 @@
 // same as without proxies. Member N listens on 127.S.0.N, and the proxy from M to N on 127.S.M.N.
 
 import { mkdtempSync, writeFileSync } from "node:fs";
-import { connect, createServer } from "node:net";
+import { connect, createServer, type Server, type Socket } from "node:net";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 
-/**
- * @typedef {{port: "quorum" | "election", dialer: number, acceptor: number}} Link one object per connection
- * @typedef {(link: Link, from: number, chunk: Buffer | null) => void} OnChunk `chunk` is null at the end of the stream
- */
+/** There is one object per connection. */
+export interface Link {
+  readonly port: "quorum" | "election";
+  readonly dialer: number;
+  readonly acceptor: number;
+}
+
+/** `chunk` is null at the end of the stream. */
+export type OnChunk = (link: Link, from: number, chunk: Buffer | null) => void;
+
+export interface LinksOptions {
+  readonly sids: readonly number[];
+  readonly quorumPort?: number;
+  readonly electionPort?: number;
+  readonly onChunk?: OnChunk;
+}
+
+/** One direction of a connection. */
+interface Wire {
+  readonly from: number;
+  readonly to: number;
+  flush(): void;
+  destroy(): void;
+}
 
 export class Links {
-  /** @type {number} */
-  quorumPort;
-  /** @type {number} */
-  electionPort;
-  #subnet = 16 + Math.floor(Math.random() * 200);
-  #dir = mkdtempSync(join(tmpdir(), "interop-links-"));
-  #servers = [];
-  #wires = new Set();
-  #held = new Set();
-  #onChunk;
-  #sids;
+  readonly quorumPort: number;
+  readonly electionPort: number;
+  readonly #subnet = 16 + Math.floor(Math.random() * 200);
+  readonly #dir = mkdtempSync(join(tmpdir(), "interop-links-"));
+  readonly #servers: Server[] = [];
+  readonly #wires = new Set<Wire>();
+  readonly #held = new Set<string>();
+  readonly #onChunk: OnChunk;
+  readonly #sids: readonly number[];
 
-  /** @param {{sids: number[], quorumPort?: number, electionPort?: number, onChunk?: OnChunk}} options */
-  static async start({ sids, quorumPort = 2888, electionPort = 3888, onChunk = () => {} }) {
-    const links = new Links();
-    links.quorumPort = quorumPort;
-    links.electionPort = electionPort;
-    links.#onChunk = onChunk;
-    links.#sids = sids;
+  private constructor({ sids, quorumPort = 2888, electionPort = 3888, onChunk = () => {} }: LinksOptions) {
+    this.quorumPort = quorumPort;
+    this.electionPort = electionPort;
+    this.#onChunk = onChunk;
+    this.#sids = sids;
+  }
+
+  static async start(options: LinksOptions): Promise<Links> {
+    const links = new Links(options);
+    const { sids } = options;
     for (const dialer of sids) {
       for (const acceptor of sids) {
         if (dialer === acceptor) continue;
-        await links.#listen({ port: "quorum", dialer, acceptor }, quorumPort);
-        await links.#listen({ port: "election", dialer, acceptor }, electionPort);
+        await links.#listen({ port: "quorum", dialer, acceptor }, links.quorumPort);
+        await links.#listen({ port: "election", dialer, acceptor }, links.electionPort);
       }
     }
     return links;
   }
 
-  host(sid) {
+  host(sid: number): string {
     return `member-${sid}`;
   }
 
-  #address(dialer, acceptor) {
+  #address(dialer: number, acceptor: number): string {
     return `127.${this.#subnet}.${dialer === acceptor ? 0 : dialer}.${acceptor}`;
   }
 
   /** Writes the hosts file for one server's JVM and returns its path. */
-  hostsFile(sid) {
+  hostsFile(sid: number): string {
     const path = join(this.#dir, `hosts-${sid}`);
     const lines = [`127.0.0.1 localhost ${hostname()}`];
     for (const other of this.#sids) lines.push(`${this.#address(sid, other)} ${this.host(other)}`);
@@ -61,29 +82,29 @@ export class Links {
   }
 
   /** Buffers the traffic from `from` to `to` instead of delivering it. */
-  hold(from, to) {
+  hold(from: number, to: number): void {
     this.#held.add(`${from} ${to}`);
   }
 
   /** Delivers the buffered traffic on the connections that are still open. */
-  release(from, to) {
+  release(from: number, to: number): void {
     this.#held.delete(`${from} ${to}`);
     for (const wire of this.#wires) if (wire.from === from && wire.to === to) wire.flush();
   }
 
   /** Closes all connections between two servers and discards their buffered traffic. */
-  cut(a, b) {
+  cut(a: number, b: number): void {
     for (const wire of [...this.#wires]) {
       if ((wire.from === a && wire.to === b) || (wire.from === b && wire.to === a)) wire.destroy();
     }
   }
 
-  stop() {
+  stop(): void {
     for (const server of this.#servers) server.close();
     for (const wire of [...this.#wires]) wire.destroy();
   }
 
-  #listen({ port, dialer, acceptor }, portNumber) {
+  #listen({ port, dialer, acceptor }: Link, portNumber: number): Promise<void> {
     const server = createServer({ allowHalfOpen: true, noDelay: true }, (near) => {
       const link = { port, dialer, acceptor };
       const far = connect({
@@ -98,18 +119,30 @@ export class Links {
     this.#servers.push(server);
     return new Promise((resolve, reject) => {
       server.once("error", reject);
-      server.listen(portNumber, this.#address(dialer, acceptor), () => resolve(undefined));
+      server.listen(portNumber, this.#address(dialer, acceptor), () => resolve());
     });
   }
 
-  #wire({ link, from, to, source, target }) {
-    const waiting = [];
-    const deliver = (chunk) => {
+  #wire({
+    link,
+    from,
+    to,
+    source,
+    target,
+  }: {
+    link: Link;
+    from: number;
+    to: number;
+    source: Socket;
+    target: Socket;
+  }): void {
+    const waiting: (Buffer | null)[] = [];
+    const deliver = (chunk: Buffer | null) => {
       this.#onChunk(link, from, chunk);
       if (chunk === null) target.end();
       else if (!target.destroyed) target.write(chunk);
     };
-    const wire = {
+    const wire: Wire = {
       from,
       to,
       flush: () => {
@@ -123,7 +156,7 @@ export class Links {
         target.destroy();
       },
     };
-    const accept = (chunk) => (this.#held.has(`${from} ${to}`) ? waiting.push(chunk) : deliver(chunk));
+    const accept = (chunk: Buffer | null) => (this.#held.has(`${from} ${to}`) ? waiting.push(chunk) : deliver(chunk));
     this.#wires.add(wire);
     source.on("data", accept);
     source.on("end", () => accept(null));

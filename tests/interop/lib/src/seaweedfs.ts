@@ -4,12 +4,12 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { must, which } from "./command.mjs";
-import { freePort, until } from "./net.mjs";
-import { cached } from "./paths.mjs";
+import { freePort, until } from "@vivarium/test-support/processes";
+import { must, which } from "./command.ts";
+import { cached } from "./paths.ts";
 
 /** Finds or installs the `weed` program. */
-async function weedProgram() {
+async function weedProgram(): Promise<string> {
   const prefix = join(cached(), "seaweedfs");
   const weed = which("weed") ?? join(prefix, "bin", "weed");
   if (existsSync(weed)) return weed;
@@ -22,15 +22,20 @@ async function weedProgram() {
 
 /**
  * Starts a server with the users `writer` and `reader`, whose secret key is `secret`.
- * @param {string} dir
- * @param {string} pemFile the key and certificate for the HTTPS port
+ *
+ * @param pemFile the key and certificate for the HTTPS port
  */
-export async function startSeaweedFs(dir, pemFile) {
+export async function startSeaweedFs(dir: string, pemFile: string) {
   mkdirSync(dir);
-  const user = (name, actions) => ({ name, credentials: [{ accessKey: name, secretKey: "secret" }], actions });
+  const user = (name: string, actions: string[]) => ({
+    name,
+    credentials: [{ accessKey: name, secretKey: "secret" }],
+    actions,
+  });
   const identities = [user("writer", ["Admin", "Read", "List", "Write"]), user("reader", ["Read", "List"])];
   writeFileSync(join(dir, "s3.json"), JSON.stringify({ identities }));
-  const flags = {
+  const [port, httpsPort] = [await freePort(), await freePort()];
+  const flags: Record<string, string | number | boolean> = {
     dir,
     ip: "127.0.0.1",
     "ip.bind": "127.0.0.1",
@@ -45,21 +50,20 @@ export async function startSeaweedFs(dir, pemFile) {
     "s3.key.file": pemFile,
     "s3.localSocket": "s3.sock",
     "filer.localSocket": "filer.sock",
-    "s3.port.https": await freePort(),
+    "s3.port.https": httpsPort,
   };
   for (const part of ["master", "volume", "filer", "s3"]) {
-    flags[`${part}.port`] = await freePort();
+    flags[`${part}.port`] = part === "s3" ? port : await freePort();
     flags[`${part}.port.grpc`] = await freePort();
   }
   const args = ["server", ...Object.entries(flags).map(([name, value]) => `-${name}=${value}`)];
   const child = spawn(await weedProgram(), args, { cwd: dir, stdio: ["ignore", "ignore", "pipe"] });
   let log = "";
-  child.stderr.on("data", (text) => {
+  child.stderr.on("data", (text: Buffer) => {
     log = (log + text).slice(-4000);
   });
   const exited = once(child, "exit");
   process.once("exit", () => child.kill("SIGKILL"));
-  const port = flags["s3.port"];
   const isUp = () =>
     fetch(`http://127.0.0.1:${port}/status`).then(
       ({ ok }) => ok,
@@ -72,7 +76,7 @@ export async function startSeaweedFs(dir, pemFile) {
   if (child.exitCode !== null) throw new Error(`SeaweedFS exited with ${child.exitCode}:\n${log}`);
   return {
     port,
-    httpsPort: flags["s3.port.https"],
+    httpsPort,
     async stop() {
       child.kill("SIGKILL");
       await exited;

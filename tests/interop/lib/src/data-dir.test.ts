@@ -1,19 +1,18 @@
-// A killed server can leave files of any length, so the readers must tolerate truncation. This test needs only Node.js
-// and runs in `npm test`.
+// A killed server can leave files of any length, so the readers must tolerate truncation.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { filesOf, readLog, snapshotDigest } from "./data-dir.mjs";
+import { filesOf, readLog, snapshotDigest } from "./data-dir.ts";
 
-const recorded = new URL("../../../packages/server/src/storage/testdata/apache-3.9.5/rolled/", import.meta.url)
+const recorded = new URL("../../../../packages/server/src/storage/testdata/apache-3.9.5/rolled/", import.meta.url)
   .pathname;
 
 /** Writes the bytes to a temporary file and returns its path. */
-function withFile(t, bytes, name) {
+function withFile(t: TestContext, bytes: Buffer, name: string): string {
   const dir = mkdtempSync(join(tmpdir(), "data-dir-"));
   t.after(() => rmSync(dir, { recursive: true }));
   const file = join(dir, name);
@@ -22,7 +21,7 @@ function withFile(t, bytes, name) {
 }
 
 test("a log truncated at any length yields its complete records", (t) => {
-  const logFile = filesOf(recorded, "log")[0];
+  const logFile = filesOf(recorded, "log")[0] ?? assert.fail("no log");
   const bytes = readFileSync(logFile);
   const ends = readLog(logFile).map(({ end }) => end);
   assert.ok(ends.length > 3);
@@ -33,7 +32,7 @@ test("a log truncated at any length yields its complete records", (t) => {
 });
 
 test("only a complete snapshot has a digest", (t) => {
-  const bytes = readFileSync(filesOf(recorded, "snapshot").at(-1));
+  const bytes = readFileSync(filesOf(recorded, "snapshot").at(-1) ?? assert.fail("no snapshot"));
   const zipped = gzipSync(bytes);
   assert.notEqual(snapshotDigest(withFile(t, bytes, "snapshot.1")), undefined);
   assert.notEqual(snapshotDigest(withFile(t, zipped, "snapshot.1.gz")), undefined);

@@ -4,17 +4,23 @@
 //   down   close all connections, and reject new ones
 //   up     accept connections again
 
-import { connect, createServer } from "node:net";
+import { connect, createServer, type Server, type Socket } from "node:net";
+import { portOf } from "./net.ts";
 
-const listen = (server) =>
-  new Promise((resolve, reject) => {
+const listen = (server: Server) =>
+  new Promise<number>((resolve, reject) => {
     server.on("error", reject);
-    server.listen(0, "127.0.0.1", () => resolve(server.address().port));
+    server.listen(0, "127.0.0.1", () => resolve(portOf(server)));
   });
 
-/** @param {{port: number, onChunk?: (connection: number, fromClient: boolean, chunk: Buffer) => void}} options */
-export async function startProxy({ port, onChunk = () => {} }) {
-  const sockets = new Set();
+export interface ProxyOptions {
+  /** The server's port. */
+  readonly port: number;
+  readonly onChunk?: (connection: number, fromClient: boolean, chunk: Buffer) => void;
+}
+
+export async function startProxy({ port, onChunk = () => {} }: ProxyOptions) {
+  const sockets = new Set<Socket>();
   let isUp = true;
   let connections = 0;
   const cut = () => {
@@ -41,7 +47,7 @@ export async function startProxy({ port, onChunk = () => {} }) {
     for (const [from, to] of [
       [client, server],
       [server, client],
-    ]) {
+    ] as const) {
       sockets.add(from);
       from.setNoDelay(true);
       from.on("error", () => {});
@@ -59,9 +65,9 @@ export async function startProxy({ port, onChunk = () => {} }) {
 
   const control = createServer((socket) => {
     socket.setEncoding("utf8").on("error", () => {});
-    socket.on("data", (/** @type {string} */ text) => {
+    socket.on("data", (text: string) => {
       for (const command of text.split("\n").filter(Boolean)) {
-        commands[command.trim()]?.();
+        commands[command.trim() as keyof typeof commands]?.();
         socket.write("ok\n");
       }
     });

@@ -1,9 +1,9 @@
 // Writes every transaction type through the client port. The disk fixtures and the data directory tests use it.
 
-import { superUser } from "./dump-tree.mjs";
-import { IndependentClient } from "./independent-client.mjs";
-import { until } from "./net.mjs";
-import { openAcl } from "./records.mjs";
+import { until } from "@vivarium/test-support/processes";
+import { superUser } from "./dump-tree.ts";
+import { IndependentClient } from "./independent-client.ts";
+import { type MultiOp, type OpName, openAcl } from "./records.ts";
 
 /** Server properties that enable all transaction types and make container deletion fast. */
 export const everythingProperties = {
@@ -12,10 +12,10 @@ export const everythingProperties = {
 };
 
 const bobAcl = [{ perms: 31, scheme: "digest", id: "bob:iUnL3cVsuiT3jpPP1j1E6U6uaaU=" }];
-const c = (op, path, more = {}) => ({ op, path, ...more });
+const c = (op: OpName, path: string, more = {}): MultiOp => ({ op, path, ...more });
 
 /** Returns a mix of repeating and random bytes, to exercise a compressor across several blocks. */
-export function compressibleData(sizeBytes) {
+export function compressibleData(sizeBytes: number): Buffer {
   let seed = 42;
   const bytes = Buffer.alloc(sizeBytes);
   for (let i = 0; i < sizeBytes; i++) {
@@ -25,14 +25,18 @@ export function compressibleData(sizeBytes) {
   return bytes;
 }
 
-/**
- * @param {{port: number}} server
- * @param {{root?: string, withDeletions?: boolean, bigDataBytes?: number}} [options] `withDeletions` waits for the
- *   server to delete a container and a TTL node
- * @returns {Promise<{sessions: {sessionId: bigint, passwd: Buffer, timeOut: number}[]}>} the sessions that remain open,
- *   without a connection
- */
-export async function writeEverything({ port }, { root = "/all", withDeletions = true, bigDataBytes = 0 } = {}) {
+export interface WriteOptions {
+  readonly root?: string;
+  /** Whether to wait for the server to delete a container and a TTL node. Default: true. */
+  readonly withDeletions?: boolean;
+  readonly bigDataBytes?: number;
+}
+
+/** Returns the sessions that remain open, without a connection. */
+export async function writeEverything(
+  { port }: { readonly port: number },
+  { root = "/all", withDeletions = true, bigDataBytes = 0 }: WriteOptions = {},
+) {
   const writer = await IndependentClient.connect({ port, timeOut: 30_000 });
   const closing = await IndependentClient.connect({ port, timeOut: 8000 });
   const empty = await IndependentClient.connect({ port, timeOut: 40_000 });
@@ -83,8 +87,7 @@ export async function writeEverything({ port }, { root = "/all", withDeletions =
   return { sessions };
 }
 
-/** @param {IndependentClient} client */
-async function multis(client, root) {
+async function multis(client: IndependentClient, root: string): Promise<void> {
   await client.request("multi", {
     ops: [
       c("create", `${root}/m`, { data: "m" }),
@@ -103,8 +106,7 @@ async function multis(client, root) {
   await client.request("multi", { ops: [] });
 }
 
-/** @param {IndependentClient} client */
-async function deletions(client, root) {
+async function deletions(client: IndependentClient, root: string): Promise<void> {
   await client.request("createContainer", { path: `${root}/emptied`, flags: 4 });
   await client.request("create", { path: `${root}/emptied/child` });
   await client.request("delete", { path: `${root}/emptied/child` });

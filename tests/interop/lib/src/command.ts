@@ -4,14 +4,28 @@ import { spawn } from "node:child_process";
 import { accessSync, constants, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
-/**
- * Runs a program to its end.
- * @param {string} file
- * @param {string[]} args
- * @param {{cwd?: string, env?: NodeJS.ProcessEnv, input?: string, timeoutMs?: number}} [options]
- * @returns {Promise<{code: number | null, signal: string | null, stdout: string, stderr: string, timedOut: boolean}>}
- */
-export function run(file, args, { cwd, env, input, timeoutMs = 300_000 } = {}) {
+export interface RunOptions {
+  readonly cwd?: string;
+  readonly env?: NodeJS.ProcessEnv;
+  readonly input?: string;
+  /** The program is killed after this time. Default: 300,000. */
+  readonly timeoutMs?: number;
+}
+
+export interface RunResult {
+  readonly code: number | null;
+  readonly signal: NodeJS.Signals | null;
+  readonly stdout: string;
+  readonly stderr: string;
+  readonly timedOut: boolean;
+}
+
+/** Runs a program to its end. */
+export function run(
+  file: string,
+  args: readonly string[],
+  { cwd, env, input, timeoutMs = 300_000 }: RunOptions = {},
+): Promise<RunResult> {
   return new Promise((resolve, reject) => {
     const child = spawn(file, args, { cwd, env: env ?? process.env, stdio: ["pipe", "pipe", "pipe"] });
     let stdout = "";
@@ -21,10 +35,10 @@ export function run(file, args, { cwd, env, input, timeoutMs = 300_000 } = {}) {
       timedOut = true;
       child.kill("SIGKILL");
     }, timeoutMs);
-    child.stdout.setEncoding("utf8").on("data", (text) => {
+    child.stdout.setEncoding("utf8").on("data", (text: string) => {
       stdout += text;
     });
-    child.stderr.setEncoding("utf8").on("data", (text) => {
+    child.stderr.setEncoding("utf8").on("data", (text: string) => {
       stderr += text;
     });
     child.stdin.on("error", () => {});
@@ -40,11 +54,8 @@ export function run(file, args, { cwd, env, input, timeoutMs = 300_000 } = {}) {
   });
 }
 
-/**
- * Like `run`, but throws an error with the end of the program's output unless it exits with 0.
- * @type {typeof run}
- */
-export async function must(file, args, options) {
+/** Like `run`, but throws an error with the end of the program's output unless it exits with 0. */
+export async function must(file: string, args: readonly string[], options?: RunOptions): Promise<RunResult> {
   const result = await run(file, args, options);
   if (result.code !== 0) {
     const tail = `${result.stdout}\n${result.stderr}`.trim().split("\n").slice(-25).join("\n");
@@ -54,8 +65,8 @@ export async function must(file, args, options) {
 }
 
 /** The full path of a program on PATH, or undefined. */
-export function which(name) {
-  for (const dir of (process.env.PATH ?? "").split(delimiter)) {
+export function which(name: string): string | undefined {
+  for (const dir of (process.env["PATH"] ?? "").split(delimiter)) {
     const file = join(dir, name);
     try {
       accessSync(file, constants.X_OK);
@@ -70,7 +81,7 @@ export function which(name) {
 let aptUpdated = false;
 
 /** Installs Debian packages. Without root or apt-get, it throws an error that lists the packages to install. */
-export async function aptInstall(packages) {
+export async function aptInstall(packages: readonly string[]): Promise<void> {
   if (which("apt-get") === undefined || process.getuid?.() !== 0) {
     throw new Error(`missing ${packages.join(", ")}: install them by hand (this needs root and apt-get)`);
   }
@@ -84,7 +95,7 @@ export async function aptInstall(packages) {
 }
 
 /** Downloads a Debian source package into a directory, independently of this machine's apt sources. */
-export async function aptSource(name, dir) {
+export async function aptSource(name: string, dir: string): Promise<void> {
   if (which("apt-get") === undefined) throw new Error(`apt-get is required to download the source of ${name}`);
   mkdirSync(join(dir, "lists", "partial"), { recursive: true });
   const list = join(dir, "sources.list");
@@ -100,7 +111,7 @@ export async function aptSource(name, dir) {
 }
 
 /** Installs `packages` if any of `programs` is missing. */
-export async function needPrograms(programs, packages) {
+export async function needPrograms(programs: readonly string[], packages: readonly string[]): Promise<void> {
   const missing = programs.filter((name) => which(name) === undefined);
   if (missing.length > 0) await aptInstall(packages);
   for (const name of missing) {
@@ -109,7 +120,7 @@ export async function needPrograms(programs, packages) {
 }
 
 /** Installs `packages` if any of `files`, such as headers and libraries, is missing. */
-export async function needFiles(files, packages) {
+export async function needFiles(files: readonly string[], packages: readonly string[]): Promise<void> {
   if (!files.every((file) => existsSync(file))) await aptInstall(packages);
 }
 
@@ -117,7 +128,7 @@ export async function needFiles(files, packages) {
  * Installs the Debian package named `program` if needed, and checks that it has the version that the results will
  * report.
  */
-export async function needVersion(program, version) {
+export async function needVersion(program: string, version: string): Promise<void> {
   await needPrograms([program], [program]);
   const output = (await must("dpkg-query", ["--show", program])).stdout.trim();
   if (!output.includes(version))

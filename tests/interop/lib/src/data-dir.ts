@@ -3,12 +3,13 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { In } from "./jute.mjs";
+import { In } from "./jute.ts";
+import { type Acl, readAcl, type Stat } from "./records.ts";
 
-const zxidOf = (name) => BigInt(`0x${name.split(".")[1]}`);
+const zxidOf = (name: string) => BigInt(`0x${name.split(".")[1]}`);
 
 /** Lists the files in `version-2` with a prefix such as "log" or "snapshot", in zxid order. */
-export function filesOf(dir, prefix) {
+export function filesOf(dir: string, prefix: string): string[] {
   const version2 = join(dir, "version-2");
   if (!existsSync(version2)) return [];
   const names = readdirSync(version2).filter((name) =>
@@ -17,18 +18,26 @@ export function filesOf(dir, prefix) {
   return names.sort((a, b) => (zxidOf(a) < zxidOf(b) ? -1 : 1)).map((name) => join(version2, name));
 }
 
-/**
- * Reads the complete records of a log file. Returns none if the writer was killed before the header reached the disk.
- * @returns {{zxid: bigint, clientId: bigint, cxid: number, time: bigint, type: number, digest?: bigint, entry: Buffer,
- *   end: number}[]} `end` is the offset just after the record
- */
-export function readLog(file) {
+export interface LogRecord {
+  readonly clientId: bigint;
+  readonly cxid: number;
+  readonly zxid: bigint;
+  readonly time: bigint;
+  readonly type: number;
+  readonly entry: Buffer;
+  /** The offset just after the record. */
+  readonly end: number;
+  readonly digest?: bigint;
+}
+
+/** Reads the complete records of a log file. Returns none if the writer was killed before the header reached the disk. */
+export function readLog(file: string): LogRecord[] {
   const bytes = readFileSync(file);
   const input = new In(bytes);
   if (input.left < 16) return [];
   if (input.int() !== 0x5a4b4c47) throw new Error(`${file}: not a transaction log`);
   input.offset = 16;
-  const records = [];
+  const records: LogRecord[] = [];
   while (input.left >= 12) {
     input.long();
     const length = input.int();
@@ -53,19 +62,19 @@ export function readLog(file) {
 }
 
 /** All records of all log files, in order. */
-export const readLogs = (dir) => filesOf(dir, "log").flatMap(readLog);
+export const readLogs = (dir: string): LogRecord[] => filesOf(dir, "log").flatMap(readLog);
 
 const [ERROR_TXN, SESSIONMOVED, TXN_HEADER_BYTES] = [-1, -118, 32];
 
 /** Whether a transaction is a Vivarium leader's record that a session was resumed. */
-export const isResumption = ({ type, cxid, entry }) =>
+export const isResumption = ({ type, cxid, entry }: Pick<LogRecord, "type" | "cxid" | "entry">): boolean =>
   type === ERROR_TXN && cxid === -1 && entry.readInt32BE(TXN_HEADER_BYTES) === SESSIONMOVED;
 
 /**
  * Reads the digest section of a plain or gzip snapshot. Returns undefined if there is none or the file is incomplete.
  * Apache writes snapshots under their final name, so a kill can leave one at any length.
  */
-export function snapshotDigest(file) {
+export function snapshotDigest(file: string): { zxid: bigint; digest: bigint } | undefined {
   if (file.endsWith(".snappy")) return undefined;
   const raw = readFileSync(file);
   const bytes = file.endsWith(".gz") ? gunzipIfComplete(raw) : raw;
@@ -81,35 +90,49 @@ export function snapshotDigest(file) {
   return undefined;
 }
 
-function gunzipIfComplete(raw) {
+function gunzipIfComplete(raw: Buffer): Buffer {
   try {
     return gunzipSync(raw);
   } catch (error) {
-    if (error.code === "Z_BUF_ERROR" || error.code === "Z_DATA_ERROR") return Buffer.alloc(0);
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "Z_BUF_ERROR" || code === "Z_DATA_ERROR") return Buffer.alloc(0);
     throw error;
   }
 }
 
+export interface SnapshotNode {
+  readonly data: Buffer | null;
+  /** Undefined if the snapshot lacks the ACL that the node refers to. */
+  readonly acl: "open" | Acl[] | null | undefined;
+  readonly stat: Omit<Stat, "dataLength" | "numChildren">;
+}
+
 /**
  * Reads the sessions and nodes of a plain or gzip snapshot. The stored Stats include values that clients cannot see:
- * the
- * raw `ephemeralOwner` of TTL nodes and containers, and the counter for sequential names.
+ * the raw `ephemeralOwner` of TTL nodes and containers, and the counter for sequential names.
  */
-export function readSnapshot(file) {
+export function readSnapshot(file: string) {
   const raw = readFileSync(file);
   const input = new In(file.endsWith(".gz") ? gunzipSync(raw) : raw);
   if (input.int() !== 0x5a4b534e) throw new Error(`${file}: not a snapshot`);
   input.offset = 16;
   const sessions = input.vector(() => ({ id: input.long(), timeoutMs: input.int() }));
-  const readAcl = () => ({ perms: input.int(), scheme: input.string(), id: input.string() });
-  const acls = new Map(input.vector(() => [input.long(), input.vector(readAcl)]));
-  const nodes = {};
+  const acls = new Map(input.vector(() => [input.long(), input.vector(readAcl)] as const));
+  const nodes: Record<string, SnapshotNode> = {};
   for (let path = input.string(); path !== "/"; path = input.string()) {
+    if (path === null) throw new Error(`${file}: a node has no path`);
     const [data, aclId] = [input.buffer(), input.long()];
-    const stat = {};
-    for (const name of ["czxid", "mzxid", "ctime", "mtime"]) stat[name] = input.long();
-    for (const name of ["version", "cversion", "aversion"]) stat[name] = input.int();
-    for (const name of ["ephemeralOwner", "pzxid"]) stat[name] = input.long();
+    const stat = {
+      czxid: input.long(),
+      mzxid: input.long(),
+      ctime: input.long(),
+      mtime: input.long(),
+      version: input.int(),
+      cversion: input.int(),
+      aversion: input.int(),
+      ephemeralOwner: input.long(),
+      pzxid: input.long(),
+    };
     nodes[path] = { data, acl: aclId === -1n ? "open" : acls.get(aclId), stat };
   }
   return { sessions, nodes };

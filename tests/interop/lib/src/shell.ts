@@ -1,5 +1,5 @@
-import { spawn } from "node:child_process";
-import { until } from "./net.mjs";
+import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import { until } from "@vivarium/test-support/processes";
 
 /**
  * Matches once zkCli is connected. On a slow machine, zkCli prints its prompt before it connects and does not print it
@@ -9,13 +9,14 @@ export const zkCliConnected = /CONNECTED\) \d+\] $|state:SyncConnected/;
 
 /** Drives an interactive shell: types commands and waits for their output. */
 export class Shell {
-  #child;
+  readonly exited: Promise<number | null>;
+  readonly #child: ChildProcessWithoutNullStreams;
   #text = "";
 
-  constructor(file, args) {
+  constructor(file: string, args: readonly string[]) {
     this.#child = spawn(file, args, { stdio: ["pipe", "pipe", "pipe"] });
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream.setEncoding("utf8").on("data", (text) => {
+      stream.setEncoding("utf8").on("data", (text: string) => {
         this.#text += text;
       });
     }
@@ -24,13 +25,13 @@ export class Shell {
   }
 
   /** Clears the recorded output, types a command, and waits until the output matches. */
-  async type(command, expected, { timeoutMs = 10_000 } = {}) {
+  async type(command: string, expected: RegExp, { timeoutMs = 10_000 } = {}): Promise<void> {
     this.#text = "";
     this.#child.stdin.write(`${command}\n`);
     await this.printed(expected, { timeoutMs, what: command });
   }
 
-  async printed(expected, { timeoutMs = 10_000, what = "the output" } = {}) {
+  async printed(expected: RegExp, { timeoutMs = 10_000, what = "the output" } = {}): Promise<void> {
     try {
       await until(what, () => expected.test(this.#text), { timeoutMs, everyMs: 10 });
     } catch {
@@ -39,15 +40,15 @@ export class Shell {
   }
 
   /** The output since the last command. */
-  get text() {
+  get text(): string {
     return this.#text;
   }
 
-  forget() {
+  forget(): void {
     this.#text = "";
   }
 
-  kill() {
+  kill(): void {
     this.#child.kill("SIGKILL");
   }
 }

@@ -3,12 +3,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { must, needPrograms } from "./command.mjs";
-import { freePort } from "./net.mjs";
-import { ServerProcess } from "./server-process.mjs";
+import { freePort, ServerProcess } from "@vivarium/test-support/processes";
+import { must, needPrograms } from "./command.ts";
 
-/** @param {string} serverBlock its port 443 and its certificate files are replaced */
-export async function startNginx(serverBlock) {
+/** @param serverBlock its port 443 and its certificate files are replaced */
+export async function startNginx(serverBlock: string) {
   await needPrograms(["nginx", "openssl"], ["nginx", "openssl"]);
   const port = await freePort();
   const dir = mkdtempSync(join(tmpdir(), "interop-nginx-"));

@@ -1,15 +1,15 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { must, needPrograms } from "./command.mjs";
-import { cached } from "./paths.mjs";
+import { must, needPrograms } from "./command.ts";
+import { cached } from "./paths.ts";
 
 /** Installs a command-line tool from PyPI, and returns the program's path. */
-export async function pipProgram(name, version) {
+export async function pipProgram(name: string, version: string): Promise<string> {
   return join(await pipEnvironment(name, version), "bin", name);
 }
 
 /** Installs a package from PyPI into its own virtual environment in the cache, and returns that directory. */
-export async function pipEnvironment(name, version, pipFlags = []) {
+export async function pipEnvironment(name: string, version: string, pipFlags: readonly string[] = []): Promise<string> {
   await needPrograms(["python3"], ["python3", "python3-venv"]);
   const venv = cached(`${name}-${version}`);
   const stamp = join(venv, "installed");

@@ -1,6 +1,7 @@
 // Decodes the election and quorum streams between servers into messages. It shares no code with packages/.
 
-import { In } from "./jute.mjs";
+import { In } from "./jute.ts";
+import type { Link } from "./links.ts";
 
 export const packetNames = [
   undefined,
@@ -31,48 +32,49 @@ class Incomplete extends Error {}
 
 /** A reader that throws `Incomplete` instead of RangeError when it runs out of bytes. */
 class PartialReader extends In {
-  #need(size) {
+  #need(size: number): void {
     if (this.left < size) throw new Incomplete();
   }
-  int() {
+  override int(): number {
     this.#need(4);
     return super.int();
   }
-  long() {
+  override long(): bigint {
     this.#need(8);
     return super.long();
   }
-  take(size) {
+  take(size: number): Buffer {
     this.#need(size);
     this.offset += size;
     return this.bytes.subarray(this.offset - size, this.offset);
   }
-  buffer() {
+  override buffer(): Buffer | null {
     const length = this.int();
     return length === -1 ? null : this.take(length);
   }
 }
 
-const readId = (input) => ({ scheme: input.string(), id: input.string() });
+const readId = (input: In) => ({ scheme: input.string(), id: input.string() });
 
 /** Reads one QuorumPacket as `{kind, value}`. */
-function readPacket(input) {
+function readPacket(input: PartialReader) {
   const type = input.int();
-  if (packetNames[type] === undefined) throw new Error(`unknown packet type ${type}`);
+  const kind = packetNames[type];
+  if (kind === undefined) throw new Error(`unknown packet type ${type}`);
   const zxid = input.long();
   const data = input.buffer();
   const authinfo = input.vector(readId);
-  return { kind: packetNames[type], value: { zxid, dataSize: data === null ? null : data.length, authinfo } };
+  return { kind, value: { zxid, dataSize: data === null ? null : data.length, authinfo } };
 }
 
 /** Reads the raw snapshot that follows a SNAP packet, including its signature. */
-function readSnapshot(input) {
+function readSnapshot(input: PartialReader) {
   const sessions = Array.from({ length: input.int() }, () => ({ id: input.long(), timeout: input.int() }));
   const acls = Array.from({ length: input.int() }, () => ({
     id: input.long(),
     acl: input.vector(() => ({ perms: input.int(), ...readId(input) })),
   }));
-  const paths = [];
+  const paths: (string | null)[] = [];
   for (let path = input.string(); path !== "/"; path = input.string()) {
     paths.push(path);
     input.buffer();
@@ -83,12 +85,12 @@ function readSnapshot(input) {
   return { kind: "snapshot", value: { sessions, acls: acls.length, paths } };
 }
 
-function readInitialMessage(input) {
+function readInitialMessage(input: PartialReader) {
   const version = input.long();
   return { kind: "initial", value: { version, sid: input.long(), addresses: input.string() } };
 }
 
-function readNotification(input) {
+function readNotification(input: PartialReader) {
   const body = new PartialReader(input.take(input.int()));
   const value = {
     state: states[body.int()],
@@ -102,27 +104,32 @@ function readNotification(input) {
   return { kind: "notification", value };
 }
 
+type DecodedRecord = ReturnType<
+  typeof readPacket | typeof readSnapshot | typeof readInitialMessage | typeof readNotification
+>;
+
+export type QuorumMessage = DecodedRecord & { bytes: Buffer };
+
 /** Decodes one direction of a connection. */
 export class DirectionDecoder {
-  #bytes = Buffer.alloc(0);
-  /** @type {typeof readPacket | typeof readSnapshot | typeof readInitialMessage | typeof readNotification} */
-  #next;
-  #port;
+  #bytes: Buffer = Buffer.alloc(0);
+  #next: (input: PartialReader) => DecodedRecord;
+  readonly #port: Link["port"];
 
-  constructor({ port, fromDialer }) {
+  constructor({ port, fromDialer }: { port: Link["port"]; fromDialer: boolean }) {
     this.#port = port;
     this.#next = port === "quorum" ? readPacket : fromDialer ? readInitialMessage : readNotification;
   }
 
   /** The bytes of an incomplete trailing message. */
-  get rest() {
+  get rest(): Buffer {
     return this.#bytes;
   }
 
-  /** @returns {{kind: string, value: any, bytes: Buffer}[]} the messages that `chunk` completes */
-  push(chunk) {
+  /** Returns the messages that `chunk` completes. */
+  push(chunk: Buffer): QuorumMessage[] {
     this.#bytes = Buffer.concat([this.#bytes, chunk]);
-    const messages = [];
+    const messages: QuorumMessage[] = [];
     for (;;) {
       const input = new PartialReader(this.#bytes);
       if (input.left === 0) return messages;

@@ -7,18 +7,20 @@
 // Clients reach every server at 127.0.0.1 and its port, as they do without namespaces.
 
 import { spawnSync } from "node:child_process";
-import { connect, createServer } from "node:net";
-import { must, needPrograms, run } from "./command.mjs";
+import { connect, createServer, type Server } from "node:net";
+import { must, needPrograms, run } from "./command.ts";
 
 /** Addresses from the range reserved for network testing (RFC 2544). */
-const peerAddress = (sid) => `198.18.0.${sid}`;
-const clientsAddress = (sid, end) => `198.19.${sid}.${end}`;
+const peerAddress = (sid: number) => `198.18.0.${sid}`;
+const clientsAddress = (sid: number, end: number) => `198.19.${sid}.${end}`;
 const unusedMacAddress = "02:00:00:00:00:ff";
 
-const ip = (...args) => must("ip", args);
+type LinkEnd = readonly [namespace: string, device: string];
+
+const ip = (...args: string[]) => must("ip", args);
 
 /** Returns the reason why network namespaces are unavailable, or undefined if they work. */
-export async function namespaceSupportProblem() {
+export async function namespaceSupportProblem(): Promise<string | undefined> {
   if (process.platform !== "linux") return "only Linux has network namespaces";
   const name = `probe-${process.pid}`;
   try {
@@ -28,25 +30,27 @@ export async function namespaceSupportProblem() {
     await ip("-n", name, "link", "add", "one", "type", "veth", "peer", "name", "other");
     return undefined;
   } catch (error) {
-    return error.message;
+    return (error as Error).message;
   } finally {
     await run("ip", ["netns", "delete", name]).catch(() => {});
   }
 }
 
 export class Namespaces {
-  quorumPort = 2888;
-  electionPort = 3888;
-  #sids;
-  #forwarders = [];
+  readonly quorumPort: number = 2888;
+  readonly electionPort: number = 3888;
+  readonly #sids: readonly number[];
+  readonly #forwarders: Server[] = [];
   #onExit = () => this.#delete();
   /** Exits normally on a signal, so that the exit handlers remove the servers and namespaces. */
   #onSignal = () => process.exit(1);
 
-  /** @param {number[]} sids */
-  static async create(sids) {
-    const namespaces = new Namespaces();
-    namespaces.#sids = sids;
+  private constructor(sids: readonly number[]) {
+    this.#sids = sids;
+  }
+
+  static async create(sids: readonly number[]): Promise<Namespaces> {
+    const namespaces = new Namespaces(sids);
     process.once("exit", namespaces.#onExit);
     for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, namespaces.#onSignal);
     try {
@@ -58,7 +62,7 @@ export class Namespaces {
     return namespaces;
   }
 
-  async #setUp() {
+  async #setUp(): Promise<void> {
     const hub = this.#name("hub");
     await ip("netns", "add", hub);
     await ip("-n", hub, "link", "add", "bridge", "type", "bridge");
@@ -80,31 +84,31 @@ export class Namespaces {
     }
   }
 
-  #name(which) {
+  #name(which: number | "hub"): string {
     return `interop-${process.pid}-${which}`;
   }
 
-  #clientLink(sid) {
+  #clientLink(sid: number): string {
     return `io${process.pid}-${sid}`;
   }
 
   /** Returns the address at which the other servers reach a server. */
-  host(sid) {
+  host(sid: number): string {
     return peerAddress(sid);
   }
 
   /** Returns the address at which clients reach a server without `forward`. */
-  clientHost(sid) {
+  clientHost(sid: number): string {
     return clientsAddress(sid, 2);
   }
 
   /** Returns the command prefix that runs a program in a server's namespace. */
-  enter(sid) {
+  enter(sid: number): string[] {
     return ["ip", "netns", "exec", this.#name(sid)];
   }
 
   /** Forwards 127.0.0.1:`port` to the same port in the server's namespace. */
-  forward(sid, port) {
+  forward(sid: number, port: number): Promise<void> {
     const server = createServer({ noDelay: true, pauseOnConnect: true }, (near) => {
       const far = connect({ port, host: this.clientHost(sid), noDelay: true });
       near.pipe(far);
@@ -115,62 +119,61 @@ export class Namespaces {
     this.#forwarders.push(server);
     return new Promise((resolve, reject) => {
       server.once("error", reject);
-      server.listen(port, "127.0.0.1", () => resolve(undefined));
+      server.listen(port, "127.0.0.1", () => resolve());
     });
   }
 
   /** Isolates a server from all other servers. */
-  isolate(sid) {
+  isolate(sid: number) {
     return ip("-n", this.#name("hub"), "link", "set", `to${sid}`, "down");
   }
 
-  reconnect(sid) {
+  reconnect(sid: number) {
     return ip("-n", this.#name("hub"), "link", "set", `to${sid}`, "up");
   }
 
   /** Silently drops the packets from `from` to `to`. The opposite direction is unaffected. */
-  block(from, to) {
+  block(from: number, to: number) {
     const neighbour = ["neighbour", "replace", peerAddress(to), "lladdr", unusedMacAddress, "nud", "permanent"];
     return ip("-n", this.#name(from), ...neighbour, "dev", "peers");
   }
 
-  unblock(from, to) {
+  unblock(from: number, to: number) {
     return ip("-n", this.#name(from), "neighbour", "delete", peerAddress(to), "dev", "peers");
   }
 
   /**
    * Slows down a server's link in both directions. Rejects if the kernel does not support it.
-   * @returns {Promise<string>} a description of the slowdown
+   * @returns a description of the slowdown
    */
-  async slowDown(sid) {
+  async slowDown(sid: number): Promise<string> {
     await needPrograms(["tc"], ["iproute2"]);
-    /** @type {[namespace: string, device: string][]} */
-    const ends = [
+    const ends: LinkEnd[] = [
       [this.#name(sid), "peers"],
       [this.#name("hub"), `to${sid}`],
     ];
     const kinds = { "40 ms delay": "netem delay 40ms 10ms", "1 Mbit/s": "tbf rate 1mbit burst 32kbit latency 400ms" };
     let problem = "";
     for (const [how, discipline] of Object.entries(kinds)) {
-      const add = ([namespace, device]) =>
+      const add = ([namespace, device]: LinkEnd) =>
         must("tc", ["-n", namespace, "qdisc", "replace", "dev", device, "root", ...discipline.split(" ")]);
       try {
         for (const end of ends) await add(end);
         return how;
       } catch (error) {
-        problem = error.message;
+        problem = (error as Error).message;
       }
     }
     throw new Error(problem);
   }
 
-  async speedUp(sid) {
+  async speedUp(sid: number): Promise<void> {
     await must("tc", ["-n", this.#name(sid), "qdisc", "delete", "dev", "peers", "root"]);
     await must("tc", ["-n", this.#name("hub"), "qdisc", "delete", "dev", `to${sid}`, "root"]);
   }
 
   /** Removes the namespaces and links. The servers must have exited. */
-  remove() {
+  remove(): void {
     process.off("exit", this.#onExit);
     for (const signal of ["SIGINT", "SIGTERM"]) process.off(signal, this.#onSignal);
     for (const forwarder of this.#forwarders) forwarder.close();
@@ -178,8 +181,8 @@ export class Namespaces {
   }
 
   /** Deletes the namespaces synchronously, because it also runs in an exit handler. */
-  #delete() {
-    for (const which of ["hub", ...this.#sids]) spawnSync("ip", ["netns", "delete", this.#name(which)]);
+  #delete(): void {
+    for (const which of ["hub" as const, ...this.#sids]) spawnSync("ip", ["netns", "delete", this.#name(which)]);
     // A namespace survives while a process in it is still exiting, so delete the client links explicitly.
     for (const sid of this.#sids) spawnSync("ip", ["link", "delete", this.#clientLink(sid)]);
   }
