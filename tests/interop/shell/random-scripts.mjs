@@ -219,7 +219,7 @@ function randomCommand(random) {
     groups.splice(random.between(0, groups.length), 0, random.pick(options).split(" ").map(fill));
   }
   const rest = groups.flat();
-  const anywhere = () => random.between(0, rest.length - 1);
+  const anywhere = () => random.between(0, Math.max(0, rest.length - 1));
   if (random.chance(0.08)) rest.splice(anywhere(), 1);
   if (random.chance(0.15)) rest.push(random.pick(STRAY_WORDS));
   if (random.chance(0.08)) rest.splice(anywhere(), random.between(0, 1), random.pick(STRAY_WORDS));
