@@ -10,7 +10,7 @@ import { prepareServer, type Settings, type StartOptions } from "./prepare-serve
 export const quickJvm = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-Xmx512m"];
 
 /** The release that every suite compares Vivarium with. */
-export const APACHE_VERSION = "3.9.6";
+const APACHE_VERSION = "3.9.6";
 /** The previous release, used by one mixed ensemble. */
 export const PREVIOUS_APACHE_VERSION = "3.9.5";
 

@@ -3,7 +3,7 @@
 import { In } from "./jute.ts";
 import type { Link } from "./links.ts";
 
-export const packetNames = [
+const packetNames = [
   undefined,
   "REQUEST",
   "PROPOSAL",

@@ -167,7 +167,7 @@ function writeMulti(out: Out, { ops }: { ops: readonly MultiOp[] }): Out {
 
 export type Stat = ReturnType<typeof readStat>;
 
-export const readStat = (input: In) => ({
+const readStat = (input: In) => ({
   czxid: input.long(),
   mzxid: input.long(),
   ctime: input.long(),

@@ -15,7 +15,7 @@ const bobAcl = [{ perms: 31, scheme: "digest", id: "bob:iUnL3cVsuiT3jpPP1j1E6U6u
 const c = (op: OpName, path: string, more = {}): MultiOp => ({ op, path, ...more });
 
 /** Returns a mix of repeating and random bytes, to exercise a compressor across several blocks. */
-export function compressibleData(sizeBytes: number): Buffer {
+function compressibleData(sizeBytes: number): Buffer {
   let seed = 42;
   const bytes = Buffer.alloc(sizeBytes);
   for (let i = 0; i < sizeBytes; i++) {
