@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { freePort } from "@vivarium/test-support/processes";
 import { connect } from "../../../packages/client/dist/index.js";
+import { selectionProblem } from "../../../scripts/test-selection.mjs";
 import { startApache } from "../lib/dist/apache.js";
 import { openBrowser } from "../lib/dist/browser.js";
 import { startGateway } from "../lib/dist/gateway.js";
@@ -110,4 +111,8 @@ if (long && against.includes("apache")) {
 
 const slowSteps = { ...dataSteps, ...dialogSteps, ...operatorSteps, ...recipeSteps, ...connectionSteps };
 
-test("the console against vivarium", (t) => runSteps(t, startVivarium, { ...steps, ...(includeSlow && slowSteps) }));
+test("the console against vivarium", (t) => {
+  const allSteps = { ...steps, ...(includeSlow && slowSteps) };
+  assert.ifError(selectionProblem("STEPS", process.env.STEPS ?? "", Object.keys(allSteps)));
+  return runSteps(t, startVivarium, allSteps);
+});

@@ -4,7 +4,6 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { In } from "./jute.ts";
-import { type Acl, readAcl, type Stat } from "./records.ts";
 
 const zxidOf = (name: string) => BigInt(`0x${name.split(".")[1]}`);
 
@@ -98,42 +97,4 @@ function gunzipIfComplete(raw: Buffer): Buffer {
     if (code === "Z_BUF_ERROR" || code === "Z_DATA_ERROR") return Buffer.alloc(0);
     throw error;
   }
-}
-
-export interface SnapshotNode {
-  readonly data: Buffer | null;
-  /** Undefined if the snapshot lacks the ACL that the node refers to. */
-  readonly acl: "open" | Acl[] | null | undefined;
-  readonly stat: Omit<Stat, "dataLength" | "numChildren">;
-}
-
-/**
- * Reads the sessions and nodes of a plain or gzip snapshot. The stored Stats include values that clients cannot see:
- * the raw `ephemeralOwner` of TTL nodes and containers, and the counter for sequential names.
- */
-export function readSnapshot(file: string) {
-  const raw = readFileSync(file);
-  const input = new In(file.endsWith(".gz") ? gunzipSync(raw) : raw);
-  if (input.int() !== 0x5a4b534e) throw new Error(`${file}: not a snapshot`);
-  input.offset = 16;
-  const sessions = input.vector(() => ({ id: input.long(), timeoutMs: input.int() }));
-  const acls = new Map(input.vector(() => [input.long(), input.vector(readAcl)] as const));
-  const nodes: Record<string, SnapshotNode> = {};
-  for (let path = input.string(); path !== "/"; path = input.string()) {
-    if (path === null) throw new Error(`${file}: a node has no path`);
-    const [data, aclId] = [input.buffer(), input.long()];
-    const stat = {
-      czxid: input.long(),
-      mzxid: input.long(),
-      ctime: input.long(),
-      mtime: input.long(),
-      version: input.int(),
-      cversion: input.int(),
-      aversion: input.int(),
-      ephemeralOwner: input.long(),
-      pzxid: input.long(),
-    };
-    nodes[path] = { data, acl: aclId === -1n ? "open" : acls.get(aclId), stat };
-  }
-  return { sessions, nodes };
 }

@@ -92,7 +92,7 @@ export const openAcl: Acl[] = [{ perms: 31, scheme: "world", id: "anyone" }];
 const writeAcl = (out: Out, { perms, scheme, id }: Acl) => out.int(perms).string(scheme).string(id);
 const writeString = (out: Out, text: Text) => out.string(text);
 const readString = (input: In) => input.string();
-export const readAcl = (input: In): Acl => ({ perms: input.int(), scheme: input.string(), id: input.string() });
+const readAcl = (input: In): Acl => ({ perms: input.int(), scheme: input.string(), id: input.string() });
 
 const bytesOf = (data: Data) => (data === null || Buffer.isBuffer(data) ? data : Buffer.from(data));
 
