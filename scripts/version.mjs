@@ -21,8 +21,12 @@ export function versionLocations() {
   )
     .map((path) => `docs/${path.replaceAll(sep, "/")}`)
     .filter((path) => path.endsWith(".md") && !measurements.test(path));
+  // Not every TypeScript project is a package.
+  const manifests = typeScriptProjects
+    .map((folder) => `${folder}/package.json`)
+    .filter((path) => existsSync(join(root, path)));
   return new Map([
-    ...typeScriptProjects.map((folder) => [`${folder}/package.json`, [dependencies, /(?<="version": ")[^"]+/]]),
+    ...manifests.map((path) => [path, [dependencies, /(?<="version": ")[^"]+/]]),
     ["package-lock.json", [dependencies, lockedWorkspaces]],
     [VERSION_SOURCE, [/(?<=VIVARIUM_VERSION = ")[^"]+/]],
     ["deploy/helm/Chart.yaml", [/(?<=^version: ).+/m, /(?<=^appVersion: ")[^"]+/m]],
