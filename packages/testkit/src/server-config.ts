@@ -1,4 +1,4 @@
-import type { Logger } from "@vivarium/core/runtime";
+import type { ServerLogger } from "@vivarium/server";
 import { ConfigError, type Override, parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
 
 /** Options for `TestServer.start`. */
@@ -21,8 +21,8 @@ export interface TestServerOptions {
   time?: "real" | "virtual";
   /** The TCP port. Default: 0, which picks a free port. */
   port?: number;
-  /** Receives the server's log. Default: no logging. */
-  logger?: Logger;
+  /** Receives the server's log: `console`, pino, winston or bunyan. Default: no logging. */
+  logger?: ServerLogger;
 }
 
 export const HOST = "127.0.0.1";

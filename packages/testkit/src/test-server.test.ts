@@ -6,6 +6,7 @@ import { setImmediate } from "node:timers/promises";
 import { ConnectionLossError, CreateMode, connect } from "@vivarium/client";
 import { ConfigError } from "@vivarium/server/internal/config";
 import { createTempDirectory } from "@vivarium/test-support";
+import { pino } from "pino";
 import { TestServer, type TestServerOptions } from "./index.ts";
 import { serverTest } from "./node-test.ts";
 
@@ -181,3 +182,10 @@ for (const method of ["dump", "node", "leaks"] as const) {
     await done;
   });
 }
+
+test("an application's logger receives the server's messages with their fields", async () => {
+  const lines: string[] = [];
+  const server = await TestServer.start({ logger: pino({}, { write: (line) => lines.push(line) }) });
+  await server.stop();
+  assert.match(lines.join(""), new RegExp(`${server.port}.*"msg":"serving clients"`));
+});

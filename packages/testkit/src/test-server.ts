@@ -11,10 +11,9 @@ import {
   NodeRandom,
   type Random,
   SeededRandom,
-  silentLogger,
 } from "@vivarium/core/runtime";
 import type { RunningServer } from "@vivarium/server/internal/service";
-import { startServer } from "@vivarium/server/internal/startup";
+import { startServer, toServerLogger } from "@vivarium/server/internal/startup";
 import { FaultNetwork } from "./fault-network.ts";
 import { KillableDisk } from "./killable-disk.ts";
 import { describeLeaks, findLeaks, formatSessionId, type Leaks } from "./leaks.ts";
@@ -108,7 +107,7 @@ export class TestServer implements AsyncDisposable {
     const clock = new KillableClock(this.#clock);
     const disk = this.#disk instanceof MemoryDisk ? this.#disk : new KillableDisk(this.#disk);
     const environment = { clock, disk, network: this.#faults, random: this.#random };
-    const running = await startServer({ config, logger: this.#options.logger ?? silentLogger, environment });
+    const running = await startServer({ config, logger: toServerLogger(this.#options.logger), environment });
     const failure = new AbortController();
     running.stopped.catch((cause: Error) => {
       failure.abort(new Error(`the test server stopped unexpectedly: ${cause.message}`, { cause }));

@@ -1,3 +1,4 @@
+import type { ServerConfig as ValidatedConfig } from "../config/index.ts";
 import * as startup from "../startup/index.ts";
 import type { ConfigProblem } from "./errors.ts";
 import { requireKnownOptions } from "./require-known-options.ts";
@@ -37,16 +38,47 @@ export interface LoadedConfig {
  * Reads and validates zoo.cfg and the files that it refers to: the dynamic configuration, the JAAS file and myid.
  *
  * @throws ConfigError if a file cannot be read or a setting is invalid.
- * @throws TypeError if an option is unknown.
+ * @throws TypeError if an option is unknown or invalid.
  * @example
  * const overrides = [{ name: "clientPort", value: "2182" }];
  * const { config, warnings } = await loadConfig({ file: "zoo.cfg", overrides });
  * for (const { key, message } of warnings) console.warn(`${key}: ${message}`);
  */
-export async function loadConfig(options: LoadConfigOptions): Promise<LoadedConfig> {
+export async function loadConfig(options: LoadConfigOptions = {}): Promise<LoadedConfig> {
   requireKnownOptions("loadConfig", options, ["file", "overrides"]);
-  const { config: validated, warnings } = await startup.loadConfig(options);
+  const { file, overrides = [] } = options;
+  if (!Array.isArray(overrides) || !overrides.every(isOverride))
+    throw new TypeError('overrides must be an array of string pairs, such as [{ name: "clientPort", value: "2182" }]');
+  const { config: validated, warnings } = await startup.loadConfig({
+    file,
+    // Without `option`, a problem would name the command's --set.
+    overrides: overrides.map(({ name, value }) => ({ name, value, option: name })),
+  });
   const config = Object.freeze({ dataDir: validated.dataDir, dataLogDir: validated.dataLogDir });
   validatedConfigs.set(config, validated);
-  return { config, warnings };
+  return { config, warnings: [...warnings, ...commandOnlyWarnings(validated)] };
+}
+
+function isOverride(override: { name?: unknown; value?: unknown } | undefined): boolean {
+  return typeof override?.name === "string" && typeof override.value === "string";
+}
+
+/** Warns about each enabled component that `startServer` does not start. */
+function commandOnlyWarnings(config: ValidatedConfig): ConfigProblem[] {
+  const components: [isEnabled: boolean, key: string, name: string][] = [
+    [config.adminEnabled, "admin.enableServer", "the admin server"],
+    [config.metricsProvider === "prometheus", "metricsProvider.className", "the Prometheus endpoint"],
+    [config.otlpEndpoint !== undefined, "otlp.endpoint", "the OpenTelemetry exporter"],
+    [config.gatewayPort !== undefined, "gateway.port", "the REST gateway"],
+    [config.archiveFolder !== undefined, "archive.folder", "continuous archiving"],
+  ];
+  return components
+    .filter(([isEnabled]) => isEnabled)
+    .map(([, key, name]) => ({
+      file: undefined,
+      line: undefined,
+      key,
+      message: `has no effect, because startServer does not start ${name}`,
+      hint: "Run the server with the vivarium command, or remove the setting.",
+    }));
 }

@@ -4,7 +4,7 @@ import { StorageError as InternalStorageError } from "../storage/index.ts";
 
 /** An error or warning about one setting. */
 export interface ConfigProblem {
-  /** The file that contains the setting; undefined if the setting is not from a file. */
+  /** The file that contains the setting; undefined if the problem is not about a file. */
   readonly file: string | undefined;
   /** The line number, starting at 1; undefined if the problem is not about a single line. */
   readonly line: number | undefined;

@@ -29,7 +29,10 @@ export interface RunningServer {
   readonly address: ServerAddress;
   /** The address for TLS clients; null if there is no secure client port. */
   readonly secureAddress: ServerAddress | null;
-  /** Resolves when the server has stopped on request. Rejects with the cause, such as a `StorageError`, if it fails. */
+  /**
+   * Resolves when the server has stopped on request. Rejects with the cause, such as a `StorageError`, if it fails. That
+   * never counts as an unhandled rejection, so the process keeps running.
+   */
   readonly stopped: Promise<void>;
   /** Returns the server's current role. For metrics, send the four-letter word `mntr` to the client port. */
   status(): ServerStatus;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Console } from "node:console";
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Writable } from "node:stream";
 import { test } from "node:test";
@@ -74,7 +74,7 @@ test("a logger that throws causes one warning, and does not stop the server", as
 test("the exported error classes match what the server throws", async () => {
   await assert.rejects(
     configWith({ tickTime: "soon" }),
-    (error) => error instanceof ConfigError && error.problems.some(({ key }) => key.includes("tickTime")),
+    (error) => error instanceof ConfigError && error.problems.some(({ key }) => key === "tickTime"),
   );
   const file = join(directory, "not-a-directory");
   writeFileSync(file, "");
@@ -104,4 +104,44 @@ for (const [name, optionsFor, message] of MISTAKES) {
 
 test("loadConfig rejects a setting that is passed as an option", async () => {
   await assert.rejects(loadConfig({ clientPort: 1 } as never), { name: "TypeError", message: /"clientPort"/ });
+});
+
+for (const overrides of [{ clientPort: "1" }, [{ name: "clientPort", value: 1 }], [null]]) {
+  test(`loadConfig rejects the overrides ${JSON.stringify(overrides)}`, async () => {
+    await assert.rejects(loadConfig({ overrides } as never), { name: "TypeError", message: /^overrides must be/ });
+  });
+}
+
+test("loadConfig needs no options", async () => {
+  assert.deepEqual((await loadConfig()).warnings, []);
+});
+
+const COMMAND_ONLY_SETTINGS = {
+  "admin.enableServer": "true",
+  "metricsProvider.className": "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
+  "otlp.endpoint": "http://127.0.0.1:4318",
+  "gateway.port": "9998",
+  "archive.folder": "/backups",
+};
+
+for (const [name, value] of Object.entries(COMMAND_ONLY_SETTINGS)) {
+  test(`loadConfig warns that an embedded server ignores ${name}`, async () => {
+    const { warnings } = await loadConfig({ overrides: [{ name, value }] });
+    assert.ok(warnings.some(({ key, message }) => key === name && message.includes("startServer does not start")));
+  });
+}
+
+test("a server without a logger reports its failure as a process warning", async (t) => {
+  const emitWarning = t.mock.method(process, "emitWarning", () => {});
+  const config = await configWith();
+  const server = await startServer({ config });
+  t.after(() => server.stop());
+  // The first session cannot be logged.
+  rmSync(join(config.dataLogDir, "version-2"), { recursive: true });
+  const failed = new AbortController();
+  const connecting = assert.rejects(connect(`127.0.0.1:${server.address.port}`, { signal: failed.signal }));
+  await assert.rejects(server.stopped, StorageError);
+  failed.abort();
+  await connecting;
+  assert.match(String(emitWarning.mock.calls[0]?.arguments[0]), /server has stopped: .*version-2/);
 });

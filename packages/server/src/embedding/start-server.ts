@@ -1,12 +1,5 @@
-import { redactUrlsIn } from "@vivarium/core/base";
-import {
-  adaptUserLogger,
-  createLogger,
-  type LogFields,
-  type Logger,
-  logLevels,
-  silentLogger,
-} from "@vivarium/core/runtime";
+import process from "node:process";
+import { errorMessage } from "@vivarium/core/base";
 import * as startup from "../startup/index.ts";
 import type { ServerConfig } from "./config.ts";
 import type { ServerLogger } from "./logger.ts";
@@ -18,7 +11,10 @@ import { validatedConfigs } from "./validated-configs.ts";
 export interface StartServerOptions {
   /** The configuration that `loadConfig` returned. */
   readonly config: ServerConfig;
-  /** Receives the server's log: `console`, pino (including Fastify's logger), winston or bunyan. Default: no logging. */
+  /**
+   * Receives the server's log: `console`, pino (including Fastify's logger), winston or bunyan. Without one, only a
+   * failure that stops the server is reported, as the process warning `VIVARIUM_SERVER_FAILED`.
+   */
   readonly logger?: ServerLogger | undefined;
 }
 
@@ -41,7 +37,9 @@ export async function startServer(options: StartServerOptions): Promise<RunningS
   const config = validatedConfigs.get(options.config);
   if (config === undefined)
     throw new TypeError("config must be the object that loadConfig returned; to change a setting, use its overrides");
-  const running = await startup.startServer({ config, logger: toServerLogger(options.logger) });
+  const running = await startup.startServer({ config, logger: startup.toServerLogger(options.logger) });
+  // `stopped` never causes an unhandled rejection, so the failure could otherwise go unnoticed.
+  if (options.logger === undefined) running.stopped.catch(warnAboutFailure);
   return {
     // A reconfiguration can move the client ports.
     get address() {
@@ -59,23 +57,7 @@ export async function startServer(options: StartServerOptions): Promise<RunningS
   };
 }
 
-function toServerLogger(logger: ServerLogger | undefined): Logger {
-  if (logger === undefined) return silentLogger;
-  const missing = logLevels.find((level) => typeof logger?.[level] !== "function");
-  if (missing !== undefined)
-    throw new TypeError(`logger has no method "${missing}"; expected console, pino() or winston.createLogger()`);
-  const log = adaptUserLogger(logger, "server");
-  // The user's logger applies its own level.
-  return createLogger({
-    level: "debug",
-    now: Date.now,
-    write: ({ level, message, fields }) => log(level, message, withRedactedUrls(fields)),
-  });
-}
-
-/** Removes the credentials from URLs, as the command's log formats do. */
-function withRedactedUrls(fields: LogFields): LogFields {
-  return Object.fromEntries(
-    Object.entries(fields).map(([name, value]) => [name, typeof value === "string" ? redactUrlsIn(value) : value]),
-  );
+function warnAboutFailure(error: unknown): void {
+  const warning = `the ZooKeeper server has stopped: ${errorMessage(error)}`;
+  process.emitWarning(warning, { type: "VivariumWarning", code: "VIVARIUM_SERVER_FAILED" });
 }

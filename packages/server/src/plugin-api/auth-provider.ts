@@ -48,8 +48,6 @@ export interface AuthProvider {
   readonly scheme: string;
   /** Whether IDs of this scheme are backed by a secret. The ACL scheme "auth" expands only to such IDs. */
   readonly isAuthenticated: boolean;
-  /** True if `matches` is string equality, which allows indexed lookups in long ACLs. */
-  readonly isLiteral?: boolean;
   /** Returns the identities that an auth packet establishes, or undefined if authentication fails. */
   authenticate(auth: Uint8Array, context: AuthContext): AuthId[] | undefined;
   /**

@@ -10,3 +10,4 @@ export {
   startServer,
   withTls,
 } from "./start-server.ts";
+export { toServerLogger } from "./to-server-logger.ts";

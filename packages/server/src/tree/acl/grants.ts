@@ -18,6 +18,12 @@ interface Index {
   matched: Map<string, number> | undefined;
 }
 
+/** A provider as the server holds it. Only built-in providers have the additional member. */
+interface RegisteredProvider extends AuthProvider {
+  /** True if `matches` is string equality, which allows indexed lookups in long ACLs. */
+  readonly isLiteral?: boolean;
+}
+
 interface CallerCache {
   readonly index: Index;
   readonly results: WeakMap<readonly ACL[], number>;
@@ -35,12 +41,12 @@ interface CallerCache {
  * Invariants: both lists are immutable, providers are deterministic, and the caches are bounded.
  */
 export class Grants {
-  readonly #providers: ReadonlyMap<string, AuthProvider>;
+  readonly #providers: ReadonlyMap<string, RegisteredProvider>;
   readonly #ofLongAcls = new WeakMap<readonly ACL[], Index>();
   #callers = new WeakMap<readonly Id[], CallerCache>();
   #resultCount = 0;
 
-  constructor(providers: ReadonlyMap<string, AuthProvider>) {
+  constructor(providers: ReadonlyMap<string, RegisteredProvider>) {
     this.#providers = providers;
   }
 
