@@ -2,7 +2,7 @@
 // `host:port`, the proxy's control port and the server's `host:port`. It prints `ok <check>` or `FAIL <check> <reason>`
 // for each check, and `passed N of M` at the end.
 
-import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { javaArgs, javaClasspath } from "./lib/apache.mjs";
 import { aptInstall, must, needFiles, needPrograms, run } from "./lib/command.mjs";
@@ -133,12 +133,18 @@ function installNpm() {
     const installDir = cached("npm");
     const manifest = join(interopDir, "npm", "package.json");
     const stamp = join(installDir, "package.installed");
-    if (contents(stamp) === contents(manifest)) return;
+    // The native client loads only in the major version of Node.js for which it was built.
+    const wanted = `${contents(manifest)}ABI ${process.versions.modules}\n`;
+    if (contents(stamp) === wanted) return;
     await needPrograms(["gcc", "g++", "make", "cmake", "python3"], ["build-essential", "cmake", "python3"]);
     console.log("interop: fetching and building the npm clients");
+    for (const path of [stamp, join(installDir, "node_modules")]) rmSync(path, { recursive: true, force: true });
     cpSync(manifest, join(installDir, "package.json"));
-    await must("npm", ["install", "--no-audit", "--no-fund"], { cwd: installDir });
-    writeFileSync(stamp, readFileSync(manifest));
+    // npm's configuration may name the headers of another installation of Node.js.
+    const prefix = join(process.execPath, "..", "..");
+    const headers = existsSync(join(prefix, "include", "node")) ? { npm_config_nodedir: prefix } : {};
+    await must("npm", ["install", "--no-audit", "--no-fund"], { cwd: installDir, env: { ...process.env, ...headers } });
+    writeFileSync(stamp, wanted);
   })();
   return npmInstalled;
 }

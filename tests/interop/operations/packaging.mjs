@@ -62,10 +62,12 @@ export async function entrypoint(dir) {
 async function baseFolder() {
   const root = cached("image-base");
   const local = join(root, "usr", "local");
-  if (existsSync(join(local, "bin", "node"))) return root;
-  await must("debootstrap", ["--variant=minbase", "bookworm", root], { timeoutMs: 1_800_000 });
-  cpSync(join(realpathSync(which("npm")), "..", ".."), join(local, "lib", "npm"), { recursive: true });
-  for (const name of ["npm", "npx"]) symlinkSync(`../lib/npm/bin/${name}-cli.js`, join(local, "bin", name));
+  if (!existsSync(join(local, "bin", "node"))) {
+    await must("debootstrap", ["--variant=minbase", "bookworm", root], { timeoutMs: 1_800_000 });
+    cpSync(join(realpathSync(which("npm")), "..", ".."), join(local, "lib", "npm"), { recursive: true });
+    for (const name of ["npm", "npx"]) symlinkSync(`../lib/npm/bin/${name}-cli.js`, join(local, "bin", name));
+  }
+  // An earlier run may have used another version.
   cpSync(process.execPath, join(local, "bin", "node"));
   return root;
 }
