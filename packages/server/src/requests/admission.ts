@@ -69,7 +69,7 @@ export class Admission {
   readonly backlog: Backlog;
   readonly #authThrottle: AuthThrottle;
   /** Connections that wait for their sockets to drain. */
-  readonly #waitingForDrain = new Set<ClientConnection>();
+  readonly #waitingForSocket = new Set<ClientConnection>();
   /** Connections that wait for fewer requests to be in flight, in FIFO order. */
   readonly #queue = new Set<ClientConnection>();
   /** Connections that `next` can resume. */
@@ -263,7 +263,7 @@ export class Admission {
 
   /** Checks a connection between two requests. If it must wait, pauses it and returns true. See `next`. */
   pauseIfNeeded(connection: ClientConnection): boolean {
-    if (connection.sendBuffer.needsBackpressure()) this.#waitingForDrain.add(connection);
+    if (connection.sendBuffer.needsBackpressure()) this.#waitingForSocket.add(connection);
     else if (this.#isFullFor(connection)) this.#queue.add(connection);
     else return false;
     const { readControl } = connection.receiveBuffer;
@@ -286,12 +286,12 @@ export class Admission {
 
   /** Whether the connection is paused because its client does not read its replies. */
   waitsForClient(connection: ClientConnection): boolean {
-    return this.#waitingForDrain.has(connection);
+    return this.#waitingForSocket.has(connection);
   }
 
   /** Called when the connection's socket has drained. */
   sent(connection: ClientConnection): void {
-    if (this.#waitingForDrain.delete(connection)) this.#ready.add(connection);
+    if (this.#waitingForSocket.delete(connection)) this.#ready.add(connection);
   }
 
   /** The next connection that can be read again, if there is one. */
@@ -315,7 +315,7 @@ export class Admission {
   /** Removes a closed or held connection from all queues. */
   forget(connection: ClientConnection): void {
     this.#stoppedWriters?.delete(connection);
-    this.#waitingForDrain.delete(connection);
+    this.#waitingForSocket.delete(connection);
     this.#queue.delete(connection);
     this.#ready.delete(connection);
     connection.receiveBuffer.load.clear();

@@ -253,8 +253,8 @@ export class Leader {
 
   /** When the next `tick` is due. */
   get deadlineMs(): number {
-    // Only a commit clears the deadline of a reconfig. While commits are throttled, it would stay in the past, and the
-    // timer would fire continuously.
+    // A reconfig keeps its deadline until it is committed. While commits are throttled, that deadline would stay in the
+    // past, and the timer would fire continuously.
     const reconfigMs =
       this.isActive && !this.#throttlesCommits ? this.#reconfigSuccessor.deadlineMs : Number.POSITIVE_INFINITY;
     const transferStep = this.isActive ? (this.#successorSearch ?? this.#transfer?.drain) : undefined;
