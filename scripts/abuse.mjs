@@ -1,10 +1,8 @@
 // `npm run abuse -- --seconds 1200`: attacks the leader of three servers. See docs/internals/testing.md#abuse-test.
-import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { realpathSync } from "node:fs";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { nodeBinary } from "./node-versions.mjs";
+import { switchToNode } from "./node-versions.mjs";
 import { setup } from "./setup.mjs";
 
 const USAGE = `usage: npm run abuse -- [--seconds 1200] [--only single,memory,http] [--attack REGEXP] [--list]
@@ -47,10 +45,7 @@ if (values.help || !arePositive || !Number.isInteger(seed) || !parts.every((part
 }
 
 setup();
-const node = values.node === undefined ? process.execPath : nodeBinary(values.node);
-if (realpathSync(node) !== realpathSync(process.execPath)) {
-  process.exit(spawnSync(node, process.argv.slice(1), { stdio: "inherit" }).status ?? 1);
-}
+if (values.node !== undefined) switchToNode(values.node);
 const tests = await import("../tests/fault-injection/dist/index.js");
 const { selectionProblem } = await import("./test-selection.mjs");
 const attacks = tests.selectAttacks(new RegExp(values.attack ?? ""));

@@ -1,28 +1,32 @@
 // `npm run budgets`: measures the cost of each request type and fails if it exceeds its performance budget.
 import process from "node:process";
 import { parseArgs } from "node:util";
+import { switchToNode } from "./node-versions.mjs";
 import { setup } from "./setup.mjs";
 
 const { values } = parseArgs({
   options: {
     only: { type: "string", multiple: true, default: [] },
     print: { type: "boolean" },
+    node: { type: "string" },
     help: { type: "boolean" },
   },
 });
 
 setup();
+if (values.node !== undefined) switchToNode(values.node);
 const { formatAsCode, formatWithBudgets, budgets, compare, metrics, HEAP_MEASURED_ON_NODE, measureAll, workloads } =
   await import("../benchmarks/dist/budgets/index.js");
 
 if (values.help) {
-  console.log(`usage: npm run budgets -- [--only TEXT] [--print]
+  console.log(`usage: npm run budgets -- [--only TEXT] [--print] [--node VERSION]
 
 Counts the allocations, copies and I/O calls per request, and compares them with their budgets.
 The counts do not depend on the load on the machine.
 
-  --only TEXT  Run only workloads whose name contains TEXT (repeatable)
-  --print      Print the measured values as rows for benchmarks/src/budgets/budgets.ts
+  --only TEXT     Run only workloads whose name contains TEXT (repeatable)
+  --print         Print the measured values as rows for benchmarks/src/budgets/budgets.ts
+  --node VERSION  Run on a version of npm run node-versions
 
 ${metrics.map(({ name, about, per }) => `  ${name.padEnd(13)} ${about}, per ${per === 1 ? "request" : `${per} requests (${name}/k)`}`).join("\n")}`);
   process.exit(0);

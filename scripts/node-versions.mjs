@@ -1,7 +1,7 @@
 // `npm run node-versions [-- FILTER ...]`: runs `npm test` on each supported Node.js version. `--versions 22,26`
 // selects some of them. Each is pinned to one release, whose binary is installed from npm.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -28,6 +28,13 @@ export function nodeBinary(version) {
     });
   }
   return program;
+}
+
+/** Unless this process is that version of Node.js, runs the current script with it and exits with its exit code. */
+export function switchToNode(version) {
+  const node = nodeBinary(version);
+  if (realpathSync(node) === realpathSync(process.execPath)) return;
+  process.exit(spawnSync(node, process.argv.slice(1), { stdio: "inherit" }).status ?? 1);
 }
 
 /** Returns the major version of Node.js in the container image. */

@@ -78,6 +78,8 @@ const entries = [
     name: "node-versions",
     ...inBothTiers(
       "npm run node-versions -- cli/process.test cli/reuse-port cli/io-threads client-contract.slow handles.slow",
+      // The heap budgets apply only to this version.
+      "npm run budgets -- --node 20.19",
     ),
   },
   {
