@@ -10,8 +10,7 @@ import { Transform } from "node:stream";
 export default new Transform({
   writableObjectMode: true,
   transform({ type, data }, _encoding, done) {
-    // Node.js reports a file without tests as one passing test, named after the file.
-    if ((type === "test:pass" || type === "test:fail") && !data.name.endsWith(".test.mjs")) {
+    if (type === "test:pass" || type === "test:fail") {
       const { name, nesting, skip } = data;
       appendFileSync(process.env.INTEROP_RESULT_FILE, `${JSON.stringify({ name, nesting, skip })}\n`);
     }

@@ -1,4 +1,4 @@
-// `npm run interop`: selects the interop suites and runs each with `node --test`. They run one at a time, because they
+// `npm run interop`: selects the interop suites and runs each in its own process. They run one at a time, because they
 // start many servers and depend on timing.
 
 import { spawnSync } from "node:child_process";
@@ -126,8 +126,8 @@ function runSuite({ name, file }) {
   writeFileSync(resultFile, "");
   const { long, verbose, only, grep } = options;
   const suiteOptions = { suite: name, against, long, verbose, isNamed: only !== undefined };
+  // With `--test`, the file would run in a child process, whose forced exit loses its last results on Node.js 22 and 24.
   const flags = [
-    "--test",
     // Force the exit, because a failed test can leave a client behind that reconnects forever.
     "--test-force-exit",
     "--test-reporter=spec",
