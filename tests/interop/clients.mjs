@@ -140,6 +140,7 @@ function installNpm() {
     console.log("interop: fetching and building the npm clients");
     for (const path of [stamp, join(installDir, "node_modules")]) rmSync(path, { recursive: true, force: true });
     cpSync(manifest, join(installDir, "package.json"));
+    // cspell:ignore nodedir
     // npm's configuration may name the headers of another installation of Node.js.
     const prefix = join(process.execPath, "..", "..");
     const headers = existsSync(join(prefix, "include", "node")) ? { npm_config_nodedir: prefix } : {};
