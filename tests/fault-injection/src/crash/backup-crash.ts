@@ -16,6 +16,7 @@ import { observe } from "../crash/observation.ts";
 import { InvariantViolation } from "../crash/reconcile.ts";
 import { type BackupGuarantees, isInterrupted, newestBackup, runVivarium } from "./backup-command.ts";
 import { History } from "./history.ts";
+import { stopCleanly } from "./standalone-recovery.ts";
 
 export interface BackupCrashReport extends BaseReport {
   /** Number of restored backups, by source: the server's archive or `vivarium backup`. */
@@ -88,7 +89,7 @@ class BackupCrashTest implements CrashTest<BackupCrashReport> {
       this.report.rounds++;
       this.#options.onRound?.(this.report);
     }
-    await this.#harness.server?.stop();
+    await stopCleanly("the server", this.#harness.server);
     for (const folder of ["archive", "command"])
       await this.#vivarium("backup", "verify", join(this.#directory, folder));
   }

@@ -9,6 +9,6 @@ test("SIGTERM makes a leader look for a successor before it stops", async (t) =>
   const server = members.start(1);
   assert.equal(await server.waitForRole(), "leader");
   const outputBefore = server.output.length;
-  await server.stop({ request: requestStop });
+  assert.deepEqual(await server.stop({ request: requestStop }), { code: 0, signal: null });
   assert.match(server.output.slice(outputBefore), /no follower can take over as leader.*stopped/s);
 });
