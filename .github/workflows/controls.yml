@@ -4,9 +4,9 @@ name: Controls
 on:
   push:
     branches: [main]
-    paths: ["tests/interop/**"]
+    paths: ["tests/interop/**", "tests/support/src/processes/**"]
   pull_request:
-    paths: ["tests/interop/**"]
+    paths: ["tests/interop/**", "tests/support/src/processes/**"]
   workflow_dispatch:
 
 permissions:

@@ -63,7 +63,7 @@ jobs:
         uses: actions/cache@v4
         with:
           path: tests/interop/.cache/drill-controls
-          key: drill-controls-${{ hashFiles('tests/interop/**') }}
+          key: drill-controls-${{ hashFiles('tests/interop/**', 'tests/support/src/processes/**') }}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm run "test:$TIER" -- ${{ matrix.suite }}
       - if: ${{ !success() }}

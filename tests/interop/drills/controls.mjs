@@ -1,5 +1,5 @@
-// Keeps the outcome of each drill on Apache. It can change only with a file of the interop tests, and one of those
-// names Apache's version.
+// Keeps the outcome of each drill on Apache. It can change only with a file of the interop tests, one of which names
+// Apache's version, or with the code in tests/support that runs the servers.
 
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
@@ -23,7 +23,8 @@ export class Controls {
 
   /** @param {string} testsDir the folder of the interop tests. The outcomes are stored in its `.cache`. */
   constructor(testsDir) {
-    const files = filesIn(testsDir).map((file) => `${relative(testsDir, file)} ${hashOf(readFileSync(file))}`);
+    const sources = [testsDir, join(testsDir, "..", "support", "src", "processes")].flatMap(filesIn);
+    const files = sources.map((file) => `${relative(testsDir, file)} ${hashOf(readFileSync(file))}`);
     this.#folder = join(testsDir, ".cache", "drill-controls", hashOf(files.sort().join("\n")));
   }
 

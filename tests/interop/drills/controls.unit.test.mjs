@@ -14,17 +14,19 @@ const outcome = {
 
 for (const { file, isKept } of [
   { file: "lib/src/apache.ts", isKept: false },
+  { file: "../support/src/processes/server-process.ts", isKept: false },
   { file: "drills/new.mjs", isKept: false },
   { file: "README.md", isKept: true },
   { file: ".cache/java/Client.class", isKept: true },
 ]) {
   test(`after a change to ${file}, the outcome on Apache is ${isKept ? "reused" : "unknown"}`, () => {
-    const dir = temporaryDir();
+    const dir = join(temporaryDir(), "interop");
     const write = (path, text) => {
       mkdirSync(dirname(join(dir, path)), { recursive: true });
       writeFileSync(join(dir, path), text);
     };
     write("lib/src/apache.ts", "3.9.6");
+    write("../support/src/processes/server-process.ts", "");
     new Controls(dir).set("a drill", outcome);
     write(file, "3.9.7");
     const controls = new Controls(dir);
