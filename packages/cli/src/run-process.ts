@@ -12,8 +12,6 @@ import { processTerminal } from "./terminal.ts";
 const MIN_ADDRESS_TIMEOUT_MS = 1000;
 
 const startServer: StartServer = async (options) => {
-  // Node.js 24 enables a third compiler. Its scratch memory stays resident, and a long-running server gains nothing from it.
-  if (javaScriptRuntime.isNode) process.getBuiltinModule("node:v8").setFlagsFromString("--no-maglev");
   const server = await (await import("./commands/server/start-full-server.ts")).startFullServer(options);
   // Notify `vivarium start`, or a process manager such as pm2. The parent may already have exited.
   process.send?.("ready", () => {});
