@@ -35,7 +35,7 @@ export const commonRules = [
     skip: "covered by .ci/run or the release tests",
   },
   { when: /^npm run test:(release|nightly)/, skip: "takes hours, and runs this test" },
-  { when: /^npm run bench\b/, skip: "takes minutes and needs an idle machine" },
+  { when: /\bnpm run bench\b/, skip: "takes minutes and needs an idle machine" },
   { when: /^npm run soak\b/, skip: "takes minutes; the release tests run it" },
   { when: /^npm run test:platforms/, skip: "takes minutes; the release tests run it" },
   { when: /^npm run test:kubernetes/, skip: "needs a Kubernetes cluster; the release tests run it" },
