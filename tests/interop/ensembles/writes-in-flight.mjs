@@ -154,6 +154,7 @@ class WritesInFlight {
 
   /** @param {Fault} fault */
   async runRound(fault) {
+    await this.#untilFastFailoverApplies();
     const leader = await this.#ensemble.leader(WAIT);
     const followers = this.#ensemble.members.filter((member) => member !== leader);
     const folder = await this.#createFolder(leader);
@@ -197,6 +198,14 @@ class WritesInFlight {
       }
     }
     await this.#readReplayCounters();
+  }
+
+  /** Until its first heartbeat, a follower that has just joined would wait `syncLimit` for a silent leader. */
+  async #untilFastFailoverApplies() {
+    for (const member of this.#ensemble.members) {
+      const applies = async () => /^zk_fast_failover\t1$/m.test(await member.fourLetterWord("mntr"));
+      await until(`fastFailover on server ${member.sid}`, applies, WAIT);
+    }
   }
 
   /** @param {Member} leader */
