@@ -54,7 +54,8 @@ test("start refuses a second server, an invalid restart keeps the server running
 });
 
 test("the rate limits, health checks and top command in server.md and monitoring.md work", async (t) => {
-  const page = (await pageOf("server")) + (await pageOf("monitoring"));
+  const lineContinuation = /\\\n */g;
+  const page = ((await pageOf("server")) + (await pageOf("monitoring"))).replace(lineContinuation, "");
   const rules = page.match(/^rateLimit\..*\n/gm)?.join("");
   const superuser = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
   const { cwd, sh, port, adminPort } = await setUp(t, `admin.enableServer=true\n${superuser}\n${rules}`);
