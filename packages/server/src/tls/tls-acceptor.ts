@@ -2,7 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
-import { InputQueue, NodeClock, preserveClientChains, type Rest } from "@vivarium/core/runtime";
+import { InputQueue, javaScriptRuntime, NodeClock, preserveClientChains, type Rest } from "@vivarium/core/runtime";
 import { allowsRole } from "./certificate-checks.ts";
 import { isSameAuthority } from "./certificate-path.ts";
 import { clientCertificateProblem, isValidForClientAuth } from "./client-certificate.ts";
@@ -82,19 +82,11 @@ export class TlsAcceptor {
   #refreshAtMs: number;
 
   constructor(options: TlsAcceptorOptions) {
-    const { requestCert } = options;
     this.#options = options;
     this.#context = options.context();
     const nowMs = Date.now();
     this.#refreshAtMs = nextValidityChange(this.#context, nowMs);
-    this.#server = createServer({
-      ...serverOptions(this.#context, nowMs),
-      requestCert,
-      // `#verify` rejects untrusted certificates, so that the reason can be logged and a certificate can be optional.
-      rejectUnauthorized: false,
-      handshakeTimeout: NO_TIMEOUT_MS,
-    });
-    if (requestCert) preserveClientChains(this.#server);
+    this.#server = this.#createServer(nowMs);
   }
 
   /**
@@ -130,7 +122,9 @@ export class TlsAcceptor {
       this.#context = context;
     }
     const endpoints = endpointsOf(socket);
-    injectConnection(this.#server, transport, (secured, error) => {
+    // Bun emits events on the server itself, not on an object that inherits from it, so a connection needs its own there.
+    const server = javaScriptRuntime.isNode ? Object.create(this.#server) : this.#createServer(nowMs);
+    injectConnection(server, transport, (secured, error) => {
       // After the handshake, Node.js reports a corrupt record but leaves the socket open.
       secured.on("error", () => secured.destroy());
       const isTlsError = error?.code?.startsWith("ERR_SSL_") ?? false;
@@ -139,6 +133,19 @@ export class TlsAcceptor {
       if (error === null) transport.onSecure(secured);
       onOutcome({ secured, transport, error, verify: () => this.#verify(secured, context) });
     });
+  }
+
+  #createServer(nowMs: number): Server {
+    const { requestCert } = this.#options;
+    const server = createServer({
+      ...serverOptions(this.#context, nowMs),
+      requestCert,
+      // `#verify` rejects untrusted certificates, so that the reason can be logged and a certificate can be optional.
+      rejectUnauthorized: false,
+      handshakeTimeout: NO_TIMEOUT_MS,
+    });
+    if (requestCert) preserveClientChains(server);
+    return server;
   }
 
   #verify(secured: TLSSocket, { trusted, options }: TlsContext): string | null {
@@ -161,21 +168,20 @@ function endpointsOf({ remoteAddress, remotePort, localAddress, localPort }: Soc
 }
 
 /**
- * Makes `server` run a handshake on `transport`. A server's events do not say to which stream a TLS socket belongs, so each
- * connection gets an object that inherits from the server and receives only that connection's events.
+ * Makes `server` run a handshake on `transport`. A server's events do not say to which stream a TLS socket belongs, so
+ * `server` must serve only this connection. An object that inherits from a shared server is enough on Node.js.
  */
 function injectConnection(
   server: Server,
   transport: TlsTransport,
   callback: (secured: TLSSocket, error: NodeJS.ErrnoException | null) => void,
 ): void {
-  const view: Server = Object.create(server);
-  view.emit = (event: string, ...args: unknown[]): boolean => {
+  server.emit = (event: string, ...args: unknown[]): boolean => {
     if (event === "secureConnection") callback(args[0] as TLSSocket, null);
     else if (event === "tlsClientError") callback(args[1] as TLSSocket, args[0] as Error);
-    return EventEmitter.prototype.emit.call(view, event, ...args);
+    return EventEmitter.prototype.emit.call(server, event, ...args);
   };
-  view.emit("connection", transport);
+  server.emit("connection", transport);
 }
 
 /**
