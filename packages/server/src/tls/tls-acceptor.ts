@@ -142,7 +142,8 @@ export class TlsAcceptor {
       requestCert,
       // `#verify` rejects untrusted certificates, so that the reason can be logged and a certificate can be optional.
       rejectUnauthorized: false,
-      handshakeTimeout: NO_TIMEOUT_MS,
+      // Deno keeps a failed handshake in memory until this timeout, so the default of two minutes stays there.
+      ...(javaScriptRuntime.isNode && { handshakeTimeout: NO_TIMEOUT_MS }),
     });
     if (requestCert) preserveClientChains(server);
     return server;
