@@ -142,7 +142,7 @@ export class TlsAcceptor {
       requestCert,
       // `#verify` rejects untrusted certificates, so that the reason can be logged and a certificate can be optional.
       rejectUnauthorized: false,
-      // Deno keeps a failed handshake in memory until this timeout, so the default of two minutes stays there.
+      // Deno keeps a failed handshake in memory until this timeout, so Bun and Deno use the default of two minutes.
       ...(javaScriptRuntime.isNode && { handshakeTimeout: NO_TIMEOUT_MS }),
     });
     if (requestCert) preserveClientChains(server);
