@@ -85,10 +85,13 @@ class LeaderKillTest implements CrashTest<LeaderKillReport> {
   async #round(): Promise<void> {
     const leader = await this.#ensemble.leader();
     for (const writer of this.#writers) writer.isAtFullSpeed = true;
+    // All writers must be under load at the kill.
     await this.#waitForWrites();
     await delay(this.#random.int(this.#options.secondsPerRound * 1000));
     await this.#ensemble.kill(leader.id);
     for (const writer of this.#writers) writer.isAtFullSpeed = false;
+    // A restarted server has no outcome history, so a writer that resumed there would rightly be told "unknown".
+    await this.#waitForWrites();
     // A failed test has already killed the servers, and must not leave a new one behind.
     if (this.#hasEnded) return;
     this.#ensemble.start(leader.id);
@@ -100,7 +103,7 @@ class LeaderKillTest implements CrashTest<LeaderKillReport> {
     }
   }
 
-  /** Waits until every writer has had a write acknowledged, so that all of them are under load at the kill. */
+  /** Waits until every writer has had another write acknowledged. */
   async #waitForWrites(): Promise<void> {
     const deadlineMs = performance.now() + PROGRESS_DEADLINE_MS;
     const before = this.#writers.map(({ acknowledged }) => acknowledged);
