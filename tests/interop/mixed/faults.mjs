@@ -144,12 +144,24 @@ async function logSession({ workload }, leader, follower) {
   const lastZxid = await leader.zxid();
   const isAcknowledged = new Session(workload).connect(leader);
   const find = () => readLogs(leader.dataDir).find(({ zxid, type }) => zxid > lastZxid && type === op.createSession);
-  const { zxid } = await until("the leader to log the session", find, WAIT);
+  const { zxid, clientId } = await until("the leader to log the session", find, WAIT);
+  const hasSession = async () => {
+    const dump = await until(`dump of ${describeMember(leader)}`, () => leader.fourLetterWord("dump"), WAIT);
+    return dump.includes(`0x${BigInt.asUintN(64, clientId).toString(16)}`);
+  };
+  const isLogged = () => readLogs(leader.dataDir).some((txn) => txn.zxid === zxid);
   return {
     description: `transaction 0x${zxid.toString(16)}`,
     isAcknowledged,
-    isPresent: async () => readLogs(leader.dataDir).some((txn) => txn.zxid === zxid),
+    isPresent: async () => (await hasSession()) || (isLogged() && !hasSnapSyncAfter(leader, zxid)),
   };
+}
+
+/** A SNAP sync leaves the old log in place, and records a gap across which a Vivarium server never replays it. */
+function hasSnapSyncAfter({ dataDir }, zxid) {
+  const [json] = readFileSync(join(dataDir, "version-2", "vivarium.watermark"), "utf8").split("\n");
+  const { replacedAt = [] } = JSON.parse(json);
+  return replacedAt.some((replaced) => replaced > zxid);
 }
 
 /**
