@@ -145,8 +145,12 @@ async function logSession({ workload }, leader, follower) {
   const isAcknowledged = new Session(workload).connect(leader);
   const find = () => readLogs(leader.dataDir).find(({ zxid, type }) => zxid > lastZxid && type === op.createSession);
   const { zxid, clientId } = await until("the leader to log the session", find, WAIT);
+  const dumpIfServing = async () => {
+    const dump = await leader.fourLetterWord("dump");
+    return dump.startsWith("SessionTracker dump:") && dump;
+  };
   const hasSession = async () => {
-    const dump = await until(`dump of ${describeMember(leader)}`, () => leader.fourLetterWord("dump"), WAIT);
+    const dump = await until(`the sessions of ${describeMember(leader)}`, dumpIfServing, WAIT);
     return dump.includes(`0x${BigInt.asUintN(64, clientId).toString(16)}`);
   };
   const isLogged = () => readLogs(leader.dataDir).some((txn) => txn.zxid === zxid);
