@@ -2,7 +2,7 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { fourLetterWord } from "@vivarium/test-support/processes";
+import { fourLetterWord, until } from "@vivarium/test-support/processes";
 import { quickJvm } from "../lib/dist/apache.js";
 import { must, run } from "../lib/dist/command.js";
 import { superProperties } from "../lib/dist/dump-tree.js";
@@ -113,7 +113,8 @@ export class Host {
     const exceptions = [...NOT_DATA, ...ignored].map((name) => `! -name ${name}`).join(" ");
     const directories = `"${this.config.dataDir}" "${this.config.dataLogDir ?? this.config.dataDir}"`;
     const script = `for dir in ${directories}; do [ ! -e "$dir" ] || find -L "$dir" -type f ${exceptions} -exec sha256sum {} +; done`;
-    return [...new Set((await this.sh(script)).split("\n"))].sort();
+    // A running server can rename a temporary file after it was listed, which fails the script.
+    return until("the hashes of the data files", async () => [...new Set((await this.sh(script)).split("\n"))].sort());
   }
 
   #shell(runner, script) {
