@@ -103,11 +103,13 @@ class LeaderKillTest implements CrashTest<LeaderKillReport> {
     }
   }
 
-  /** Waits until every writer has had another write acknowledged. */
+  /** Waits until every writer has had a new write acknowledged. A late reply to an earlier write does not count. */
   async #waitForWrites(): Promise<void> {
     const deadlineMs = performance.now() + PROGRESS_DEADLINE_MS;
-    const before = this.#writers.map(({ acknowledged }) => acknowledged);
-    while (!this.#hasEnded && this.#writers.some(({ acknowledged }, index) => acknowledged === before[index])) {
+    const sentBefore = this.#writers.map(({ records }) => records.length);
+    const hasWritten = ({ records }: ResolvingWriter, index: number) =>
+      records.slice(sentBefore[index]).some(({ outcome }) => outcome === "applied");
+    while (!this.#hasEnded && !this.#writers.every(hasWritten)) {
       if (performance.now() > deadlineMs)
         throw new InvariantViolation(`a writer had no successful write for ${PROGRESS_DEADLINE_MS} ms`);
       await delay(POLL_MS);
