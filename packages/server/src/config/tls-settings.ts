@@ -237,6 +237,14 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { peers, verifiesClientHost
       default: "5000",
       doc: "Time allowed for the peer to start a TLS handshake. The complete handshake may take twice as long. 0 uses the default.",
     }),
+    maxHandshakeBytes: withDefault(`${prefix}maxHandshakeBytes`, {
+      form: "property",
+      // OpenSSL accepts no chain above 100 KiB.
+      kind: integer({ min: 8 << 10, max: 128 << 10, unit: "bytes" }),
+      default: "16384",
+      doc: "Maximum size of the TLS handshake that the connecting side sends, most of which is its certificate chain. With an untrusted chain, an attacker can block the server for up to 15 ms per KiB.",
+      whenToChange: `Raise it if ${peers} have long or post-quantum certificate chains.`,
+    }),
     hostnameVerification: withDefault(`${prefix}hostnameVerification`, {
       form: "property",
       kind: flag,

@@ -15,6 +15,7 @@ import { certificateOf, chainOf } from "./client-certificate.ts";
 import { ReloadingContext } from "./reloading-context.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
 import { HANDSHAKE_RECORD } from "./tls-records.ts";
+import { handshakeLimitOf } from "./tls-transport.ts";
 
 export interface HttpsOptions {
   readonly config: ServerConfig;
@@ -62,7 +63,8 @@ export class Https {
     const requestCert = requiredBy !== null || (prefix === "ssl." && config.clientTls.clientAuth !== "none");
     this.#options = options;
     this.#context = current;
-    this.#acceptor = new TlsAcceptor({ context: () => current.tls, requestCert, requiredBy });
+    const handshakeLimit = handshakeLimitOf(current.files);
+    this.#acceptor = new TlsAcceptor({ context: () => current.tls, requestCert, requiredBy, handshakeLimit });
     this.#log = new LogThrottle({ logger, clock });
   }
 

@@ -4,6 +4,7 @@ import { type HostResolver, memberResolver, systemResolver } from "./host-resolv
 import { ReloadingContext } from "./reloading-context.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
 import { TlsHandshake } from "./tls-handshake.ts";
+import { handshakeLimitOf } from "./tls-transport.ts";
 
 /** The settings that select and configure TLS on the client and quorum ports. */
 export type HandshakeConfig = Pick<
@@ -48,12 +49,14 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
     contexts.push(current);
     return current;
   };
-  const acceptorFor = (current: ReloadingContext, { clientAuth }: TlsSettings, maxWriteBytes?: number): TlsAcceptor => {
+  const acceptorFor = (current: ReloadingContext, maxWriteBytes?: number): TlsAcceptor => {
+    const { clientAuth } = current.files.settings;
     const requiredBy = clientAuth === "need" ? "clientAuth=need" : null;
     return new TlsAcceptor({
       context: () => current.tls,
       requestCert: clientAuth !== "none",
       requiredBy,
+      handshakeLimit: handshakeLimitOf(current.files),
       maxWriteBytes,
     });
   };
@@ -65,7 +68,7 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
     if (config.secureClientPort !== undefined || clientPortUnification) {
       const current = await open(clientTls, "ssl.", config.clientCertReload);
       const hostRules = { dialled: "none", accepted: verifiesCallers(clientTls) ? "address" : "none" } as const;
-      const acceptor = acceptorFor(current, clientTls);
+      const acceptor = acceptorFor(current);
       const common = {
         current,
         acceptor,
@@ -85,7 +88,7 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
         accepted: verifiesCallers(peerTls) ? "claimedServer" : "none",
       } as const;
       // A leader must be able to send a follower all the proposals of a turn.
-      const acceptor = acceptorFor(current, peerTls, Number.POSITIVE_INFINITY);
+      const acceptor = acceptorFor(current, Number.POSITIVE_INFINITY);
       const common = {
         current,
         acceptor,

@@ -60,6 +60,10 @@ export class ReloadingContext {
     return opened;
   }
 
+  get files(): TlsFiles {
+    return this.#options.files;
+  }
+
   get tls(): TlsContext {
     // Java chooses among the certificates of a key store at each handshake, so a renewal takes over without a reload.
     const nowMs = Date.now();

@@ -5,11 +5,12 @@ import { createServer, type SecureContextOptions, type Server, type TLSSocket } 
 import { InputQueue, javaScriptRuntime, NodeClock, preserveClientChains, type Rest } from "@vivarium/core/runtime";
 import { allowsRole } from "./certificate-checks.ts";
 import { isSameAuthority } from "./certificate-path.ts";
+import { ChainFilter } from "./chain-filter.ts";
 import { clientCertificateProblem, isValidForClientAuth } from "./client-certificate.ts";
 import type { TlsContext } from "./tls-context.ts";
 import { type TlsQueues, TlsTransport, type TlsTransportOptions } from "./tls-transport.ts";
 
-export interface TlsAcceptorOptions extends Pick<TlsTransportOptions, "maxWriteBytes"> {
+export interface TlsAcceptorOptions extends Pick<TlsTransportOptions, "handshakeLimit" | "maxWriteBytes"> {
   /** Returns the current context, which changes when the TLS files are reloaded. */
   readonly context: () => TlsContext;
   readonly requestCert: boolean;
@@ -35,6 +36,13 @@ export interface HandshakeCallbacks {
   confine(step: () => void): void;
   /** Not called if the connection closes during the handshake. */
   onOutcome(outcome: HandshakeOutcome): void;
+}
+
+/** A connection whose handshake has not started. */
+interface Accepted {
+  readonly socket: Socket;
+  readonly transport: TlsTransport;
+  readonly filter: ChainFilter | null;
 }
 
 /** The longest delay of a timer. Callers enforce the configured handshake timeout by destroying the TCP socket. */
@@ -107,13 +115,23 @@ export class TlsAcceptor {
    * @param received the bytes that were already read from the socket; they are borrowed
    */
   accept(socket: Socket, received: Uint8Array, callbacks: HandshakeCallbacks): void {
-    const onStart = () => callbacks.confine(() => this.#start(socket, transport, callbacks));
-    const { maxWriteBytes } = this.#options;
-    const transport = new TlsTransport({ socket, queues: this.#queues, maxWriteBytes, onStart });
+    const { handshakeLimit, maxWriteBytes, requestCert } = this.#options;
+    // Bun and Deno do not use OpenSSL, and do not reveal the key of a handshake.
+    const filter = requestCert && javaScriptRuntime.isNode ? new ChainFilter() : null;
+    const onStart = () => callbacks.confine(() => this.#start({ socket, transport, filter }, callbacks));
+    const problemOf = (part: Uint8Array) => {
+      let problem: string | null = "an internal error in the handshake";
+      callbacks.confine(() => {
+        problem = filter?.problemOf(part) ?? null;
+      });
+      return problem;
+    };
+    const queues = this.#queues;
+    const transport = new TlsTransport({ socket, queues, handshakeLimit, maxWriteBytes, onStart, problemOf });
     transport.receive(received);
   }
 
-  #start(socket: Socket, transport: TlsTransport, { onOutcome }: HandshakeCallbacks): void {
+  #start({ socket, transport, filter }: Accepted, { onOutcome }: HandshakeCallbacks): void {
     const context = this.#options.context();
     const nowMs = Date.now();
     if (context !== this.#context || nowMs >= this.#refreshAtMs) {
@@ -124,7 +142,7 @@ export class TlsAcceptor {
     const endpoints = endpointsOf(socket);
     // Bun emits events on the server itself, not on an object that inherits from it, so a connection needs its own there.
     const server = javaScriptRuntime.isNode ? Object.create(this.#server) : this.#createServer(nowMs);
-    injectConnection(server, transport, (secured, error) => {
+    injectConnection(server, { transport, filter }, (secured, error) => {
       // After the handshake, Node.js reports a corrupt record but leaves the socket open.
       secured.on("error", () => secured.destroy());
       const isTlsError = error?.code?.startsWith("ERR_SSL_") ?? false;
@@ -145,7 +163,10 @@ export class TlsAcceptor {
       // Deno keeps a failed handshake in memory until this timeout, so Bun and Deno use the default of two minutes.
       ...(javaScriptRuntime.isNode && { handshakeTimeout: NO_TIMEOUT_MS }),
     });
-    if (requestCert) preserveClientChains(server);
+    if (!requestCert) return server;
+    preserveClientChains(server);
+    // A server emits this event only if it has a listener. `injectConnection` passes it to the connection's filter.
+    if (javaScriptRuntime.isNode) server.on("keylog", () => {});
     return server;
   }
 
@@ -174,12 +195,13 @@ function endpointsOf({ remoteAddress, remotePort, localAddress, localPort }: Soc
  */
 function injectConnection(
   server: Server,
-  transport: TlsTransport,
+  { transport, filter }: Omit<Accepted, "socket">,
   callback: (secured: TLSSocket, error: NodeJS.ErrnoException | null) => void,
 ): void {
   server.emit = (event: string, ...args: unknown[]): boolean => {
     if (event === "secureConnection") callback(args[0] as TLSSocket, null);
     else if (event === "tlsClientError") callback(args[1] as TLSSocket, args[0] as Error);
+    else if (event === "keylog") filter?.readKeyLog(args[0] as Buffer, args[1] as TLSSocket);
     return EventEmitter.prototype.emit.call(server, event, ...args);
   };
   server.emit("connection", transport);

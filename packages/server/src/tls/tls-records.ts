@@ -3,9 +3,11 @@
  * starts with it.
  */
 export const HANDSHAKE_RECORD = 0x16;
+/** With TLS 1.3, all encrypted records have this type. */
+export const DATA_RECORD = 0x17;
 
 /** A record's header has its type, two bytes for the version, and two for the length (RFC 8446, section 5.1). */
-const HEADER_BYTES = 5;
+export const RECORD_HEADER_BYTES = 5;
 const LENGTH_OFFSET = 3;
 
 /** Follows the record boundaries in a TLS stream that arrives in arbitrary chunks. OpenSSL validates the records. */
@@ -18,7 +20,7 @@ export class RecordScanner {
   /** Scans `bytes` from `start` to the end of the current record, or of `bytes`. Returns the offset that it has reached. */
   scan(bytes: Uint8Array, start: number): number {
     let offset = start;
-    for (; this.#headerBytes < HEADER_BYTES; this.#headerBytes++) {
+    for (; this.#headerBytes < RECORD_HEADER_BYTES; this.#headerBytes++) {
       const byte = bytes[offset];
       if (byte === undefined) return offset;
       offset++;

@@ -13,11 +13,12 @@ import { createTempDirectory, FakeConnection, slowSteps } from "@vivarium/test-s
 import { openHandshakes } from "./open-handshakes.ts";
 import { issue, pemOf } from "./testing/certificates.ts";
 import { clientSettings, configOf, SecurePort, type Settings } from "./testing/secure-port.ts";
-import { HANDSHAKE_RECORD } from "./tls-records.ts";
-import { LARGE_HANDSHAKE_BYTES, MAX_HANDSHAKE_BYTES, TlsTransport } from "./tls-transport.ts";
+import { testdata } from "./testing/testdata.ts";
+import { DATA_RECORD, HANDSHAKE_RECORD } from "./tls-records.ts";
+import { LARGE_HANDSHAKE_BYTES, TlsTransport } from "./tls-transport.ts";
 
 const ALERT_RECORD = 0x15;
-const DATA_RECORD = 0x17;
+const handshakeLimit = { bytes: 40 << 10, setting: "ssl.maxHandshakeBytes" };
 const noop = (): void => {};
 
 const record = (type: number, length: number) =>
@@ -25,7 +26,7 @@ const record = (type: number, length: number) =>
 const records = (count: number, type: number, length: number) => Buffer.concat(Array(count).fill(record(type, length)));
 
 /** A transport on a socket that is not connected. Each queue has its own clock, so that a test decides which one runs. */
-function openTransport() {
+function openTransport(problemOf = (): string | null => null) {
   const clocks = { handshakes: new VirtualClock(), large: new VirtualClock(), records: new VirtualClock() };
   const queues = {
     hellos: new InputQueue(clocks.handshakes),
@@ -35,7 +36,7 @@ function openTransport() {
   };
   const seen = { starts: 0, bytes: 0, error: "" };
   const socket = new Socket().on("error", ({ message }) => (seen.error = message));
-  const transport = new TlsTransport({ socket, queues, onStart: () => seen.starts++ });
+  const transport = new TlsTransport({ socket, queues, handshakeLimit, onStart: () => seen.starts++, problemOf });
   transport.on("data", ({ length }: Uint8Array) => (seen.bytes += length));
   return { clocks, queues, seen, socket, transport };
 }
@@ -56,8 +57,15 @@ test("a handshake waits for its turn, continues among the large ones, and ends a
   await clocks.handshakes.run(0);
   assert.deepEqual(seen, { starts: 1, bytes: LARGE_HANDSHAKE_BYTES, error: "" });
   await clocks.large.run(0);
-  assert.equal(seen.bytes, MAX_HANDSHAKE_BYTES);
-  assert.match(seen.error, /more than 40 KiB in its TLS handshake/);
+  assert.equal(seen.bytes, handshakeLimit.bytes);
+  assert.match(seen.error, /more than 40960 bytes in its TLS handshake/);
+});
+
+test("a part of a handshake that has a problem does not reach OpenSSL", async () => {
+  const { clocks, seen, socket } = openTransport(() => "a problem");
+  socket.push(record(HANDSHAKE_RECORD, 2000));
+  await clocks.handshakes.run(0);
+  assert.deepEqual(seen, { starts: 1, bytes: 0, error: "a problem" });
 });
 
 for (const [type, expected] of [
@@ -142,19 +150,34 @@ async function openPort(t: TestContext, settings: Settings = {}): Promise<Secure
   return port;
 }
 
+const HANDSHAKE_SIZES = [
+  { prefix: "ssl.", kilobytes: 14, limit: undefined, exceeded: undefined },
+  { prefix: "ssl.", kilobytes: 18, limit: undefined, exceeded: 16_384 },
+  { prefix: "ssl.", kilobytes: 60, limit: 65_536, exceeded: undefined },
+  { prefix: "ssl.", kilobytes: 42, limit: 40_000, exceeded: 40_000 },
+  { prefix: "ssl.quorum.", kilobytes: 18, limit: undefined, exceeded: 16_384 },
+  { prefix: "ssl.quorum.", kilobytes: 31, limit: 40_000, exceeded: undefined },
+] as const;
+
 for (const maxVersion of ["TLSv1.2", "TLSv1.3"]) {
-  for (const [hostCount, expected] of [
-    [315, "hello"],
-    [420, "closed"],
-  ] as const) {
-    test(`with ${maxVersion}, a trusted certificate of ${hostCount / 10} kB gets "${expected}"`, async (t) => {
+  for (const { prefix, kilobytes, limit, exceeded } of HANDSHAKE_SIZES) {
+    const title = `with ${maxVersion} and ${prefix}maxHandshakeBytes=${limit ?? "default"}, a trusted certificate of ${kilobytes} kB`;
+    test(`${title} is ${exceeded ? "refused" : "accepted"}`, async (t) => {
       const ca = issue("ca", { isCa: true });
       const trustStore = join(createTempDirectory(), "ca.pem");
       writeFileSync(trustStore, pemOf([], [ca]));
-      const pem = pemOf([issue("client", { issuer: ca, hosts: Array(hostCount).fill("h".repeat(98)) })]);
-      const port = await openPort(t, { "ssl.trustStore.location": trustStore });
-      assert.equal(await port.sendHello(null, { key: pem, cert: pem, maxVersion }), expected);
-      assert.equal(/shorter certificate chain/.test(port.problems.join()), expected === "closed");
+      const pem = pemOf([issue("client", { issuer: ca, hosts: Array(10 * kilobytes).fill("h".repeat(98)) })]);
+      const settings = {
+        [`${prefix}keyStore.location`]: testdata("server.pem"),
+        [`${prefix}trustStore.location`]: trustStore,
+        ...(prefix === "ssl." ? { secureClientPort: 2281 } : { sslQuorum: true }),
+        ...(limit && { [`${prefix}maxHandshakeBytes`]: limit }),
+      };
+      const port = await SecurePort.open(settings, prefix === "ssl." ? "secureClients" : "peers");
+      t.after(() => port.close());
+      assert.equal(await port.sendHello(null, { key: pem, cert: pem, maxVersion }), exceeded ? "closed" : "hello");
+      const problem = `it sent more than ${exceeded} bytes in its TLS handshake: give it a shorter certificate chain, or raise ${prefix}maxHandshakeBytes`;
+      assert.deepEqual(port.problems, exceeded ? [problem] : []);
     });
   }
 }
@@ -238,14 +261,14 @@ test("in a reconnection storm, connections are accepted no faster than handshake
   for (let count = 1; count <= 400; count++) {
     const socket = new Socket();
     sockets.push(socket);
-    // The server's first response is an alert, because the record is not a ClientHello.
+    // The server's first response is an alert, because the ClientHello is empty.
     socket.write = () => {
       started = steps.take();
       return true;
     };
     const connection = new FakeConnection({ startTls: ({ wrap }) => void wrap(socket, noop, noop) });
     secureClients.accept(connection, noop);
-    connection.onData(record(HANDSHAKE_RECORD, 8));
+    connection.onData(Uint8Array.of(HANDSHAKE_RECORD, 3, 3, 0, 4, 1, 0, 0, 0));
     assert.ok(count - started <= 257, `${count} connections were accepted, but only ${started} handshakes started`);
   }
   for (const socket of sockets) socket.destroy();

@@ -9,13 +9,9 @@ import {
   yieldToEventLoop,
 } from "@vivarium/core/runtime";
 import { limitWrites } from "./limit-writes.ts";
+import type { TlsFiles } from "./tls-context.ts";
 import { HANDSHAKE_RECORD, RecordScanner } from "./tls-records.ts";
 
-/**
- * The most that a peer may send during its handshake. OpenSSL verifies every signature of a chain, even if it leads to no trusted
- * CA, which takes up to 15 ms per KiB. Java accepts certificates of 32 KiB together (`jdk.tls.maxHandshakeMessageSize`).
- */
-export const MAX_HANDSHAKE_BYTES = 40 << 10;
 /** A handshake that is larger than this continues in the queue for large ones. Most have less than 5 KiB. */
 export const LARGE_HANDSHAKE_BYTES = 8 << 10;
 /** The smallest input buffer of a TLS socket in Node.js. */
@@ -29,7 +25,8 @@ const MAX_WRITE_BYTES = 64 << 10;
 /** Smaller output is left to the garbage collector, which costs less than freeing it. */
 const FREED_OUTPUT_BYTES = 4 << 10;
 
-const TOO_LARGE = `it sent more than ${MAX_HANDSHAKE_BYTES >> 10} KiB in its TLS handshake: give it a shorter certificate chain`;
+const tooLarge = ({ bytes, setting }: HandshakeLimit) =>
+  `it sent more than ${bytes} bytes in its TLS handshake: give it a shorter certificate chain, or raise ${setting}`;
 const RENEGOTIATES = "it keeps trying to renegotiate TLS, which this server does not allow";
 
 type Callback = (error?: Error | null) => void;
@@ -44,14 +41,28 @@ export interface TlsQueues {
   readonly records: InputQueue;
 }
 
+/** The most that a peer may send during its handshake. OpenSSL needs up to 15 ms for each KiB of a certificate chain. */
+export interface HandshakeLimit {
+  readonly bytes: number;
+  /** The name of the setting that raises it. */
+  readonly setting: string;
+}
+
+export function handshakeLimitOf({ settings, prefix }: TlsFiles): HandshakeLimit {
+  return { bytes: settings.maxHandshakeBytes, setting: `${prefix}maxHandshakeBytes` };
+}
+
 export interface TlsTransportOptions {
   /** A TCP socket that allows half-open connections. The transport takes over its input. */
   readonly socket: Socket;
   readonly queues: TlsQueues;
+  readonly handshakeLimit: HandshakeLimit;
   /** The most output that is encrypted at once, and sent in one event-loop turn. Default 64 KiB. */
   readonly maxWriteBytes?: number | undefined;
   /** Creates the TLS socket on this transport. Called when the handshake's turn has come. */
   onStart(): void;
+  /** Sees each part of the handshake before OpenSSL does. Returns the reason to close the connection instead, or null. */
+  problemOf(part: Uint8Array): string | null;
 }
 
 /**
@@ -161,14 +172,17 @@ export class TlsTransport extends Duplex implements InputReader {
    */
   #readHandshake(bytes: Uint8Array): number {
     const earlierBytes = this.#handshakeBytes;
-    if (earlierBytes >= MAX_HANDSHAKE_BYTES) return this.#refuse(TOO_LARGE);
-    if (earlierBytes === 0) this.#options.onStart();
+    const { handshakeLimit, onStart, problemOf } = this.#options;
+    if (earlierBytes >= handshakeLimit.bytes) return this.#refuse(tooLarge(handshakeLimit));
+    if (earlierBytes === 0) onStart();
     // Node.js sizes its buffer for the first part.
     const length =
       earlierBytes === 0
         ? Math.min(bytes.length, MAX_HELLO_BYTES)
         : bytes.length % HANDSHAKE_PART_BYTES || HANDSHAKE_PART_BYTES;
     const part = bytes.subarray(0, length);
+    const problem = problemOf(part);
+    if (problem !== null) return this.#refuse(problem);
     for (let offset = 0; offset < length; ) offset = this.#records.scan(part, offset);
     this.#handshakeBytes += length;
     this.emit("data", part);
@@ -188,7 +202,7 @@ export class TlsTransport extends Duplex implements InputReader {
       // OpenSSL refuses each attempt to renegotiate with an alert, and Node.js queues those without a limit.
       if (this.#records.type !== HANDSHAKE_RECORD) continue;
       this.#handshakeBytes += end - start;
-      if (this.#handshakeBytes > MAX_HANDSHAKE_BYTES) return this.#refuse(RENEGOTIATES);
+      if (this.#handshakeBytes > this.#options.handshakeLimit.bytes) return this.#refuse(RENEGOTIATES);
     }
     // Unlike `push`, this is always synchronous, so the chunk may be borrowed and its cost is charged to this step.
     this.emit("data", end === bytes.length ? bytes : bytes.subarray(0, end));

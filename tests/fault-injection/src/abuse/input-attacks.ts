@@ -1,14 +1,21 @@
 /** Attacks with input that is cheap to send and costly to read. All connections of an attack send it at the same moment. */
 import type { Socket } from "node:net";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import { connect as connectTls, createSecureContext } from "node:tls";
+import { connect as connectTls, createSecureContext, type SecureContext, type SecureVersion } from "node:tls";
 import { encodeElectionGreeting } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { exists, getData, ping, setData } from "@vivarium/test-support";
 import { certificates } from "../fuzz/certificates.ts";
 import { clientHello, handshakeMessage, tlsRecord } from "../fuzz/client-hello.ts";
 import { type Attack, type Attacker, connectFrame, frame, http, type PortName, times, untilEvent } from "./attacker.ts";
-import { CIPHER_SUITE, ContentType, holdHandshake, RecordWriter, untrustedChain } from "./tls-forgery.ts";
+import {
+  type Chain,
+  constrainedChain,
+  distributionPointChain,
+  explicitCurveChain,
+  slowSignatureChain,
+} from "./costly-chains.ts";
+import { CIPHER_SUITE, ContentType, holdHandshake, RecordWriter } from "./tls-forgery.ts";
 import { LARGE_NODE } from "./well-behaved-clients.ts";
 
 const HOLD_MS = 1000;
@@ -92,10 +99,14 @@ const inFullRecords = (bytes: Buffer): Prepare =>
 /** What an attacker without a certificate can send. */
 function handshakeAttacks(): Attack[] {
   const ports = ["securePort", "electionPort", "quorumPort", "adminPort", "gatewayPort"] as const;
-  const chain = (issuers: number, connections: number, maxVersion: "TLSv1.2" | "TLSv1.3") =>
-    flood(connections, async (socket) => {
-      return (await holdHandshake(socket, { secureContext: untrustedChain(issuers, maxVersion) }))?.lastFlight;
-    });
+  const present = (create: () => Chain, connections: number, maxVersion: SecureVersion = "TLSv1.3") => {
+    let secureContext: SecureContext | undefined;
+    const run = flood(connections, async (socket) => (await holdHandshake(socket, { secureContext }))?.lastFlight);
+    return (attacker: Attacker, port: number) => {
+      secureContext ??= createSecureContext({ ...create(), maxVersion });
+      return run(attacker, port);
+    };
+  };
   const hello = clientHello(new SeededRandom(1));
   const longHello = [...handshakeMessage(1, new Uint8Array(60_000))];
   const inputs = {
@@ -105,12 +116,17 @@ function handshakeAttacks(): Attack[] {
     "warning alerts": repeated(hello, tlsRecord(Uint8Array.of(1, 90), ContentType.alert)),
   };
   const floods = {
-    "long untrusted chains": chain(99, 20, "TLSv1.3"),
-    // These are just below the limit on a handshake's size.
-    "long untrusted chains in TLS 1.2": chain(75, 8, "TLSv1.2"),
+    "long untrusted chains": present(() => slowSignatureChain(99), 20),
+    "long untrusted chains with name constraints": present(() => constrainedChain(39_000), 8),
+    // These are just below the default limit on a handshake's size.
+    "medium untrusted chains": present(() => slowSignatureChain(32), 40),
+    "medium untrusted chains in TLS 1.2": present(() => slowSignatureChain(32), 8, "TLSv1.2"),
+    "medium untrusted chains with name constraints": present(() => constrainedChain(15_000), 20),
+    "medium untrusted chains with relative distribution points": present(() => distributionPointChain(15_000), 20),
+    "medium untrusted chains with explicit curves": present(() => explicitCurveChain(24), 8),
     // These have the size of real chains, so a limit in bytes does not stop them.
-    "medium untrusted chains": chain(25, 40, "TLSv1.3"),
-    "short untrusted chains": chain(6, 120, "TLSv1.3"),
+    "short untrusted chains": present(() => slowSignatureChain(6), 120),
+    "short untrusted chains with name constraints": present(() => constrainedChain(8000), 60),
     "ClientHello messages": flood(400, () => hello),
     ...Object.fromEntries(Object.entries(inputs).map(([name, bytes]) => [name, flood(60, () => bytes)])),
   };

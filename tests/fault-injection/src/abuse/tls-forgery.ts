@@ -1,59 +1,14 @@
-/** TLS input that is valid but that no library sends: costly certificate chains, and tiny records. */
-import { createCipheriv, createHmac, generateKeyPairSync, type KeyObject, sign, X509Certificate } from "node:crypto";
+/** TLS input that is valid but that no library sends: a last flight that is held back, and tiny records. */
+import { createCipheriv, createHmac } from "node:crypto";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { type ConnectionOptions, connect, createSecureContext, type SecureContext, type SecureVersion } from "node:tls";
+import { type ConnectionOptions, connect } from "node:tls";
 import { times, untilEvent } from "./attacker.ts";
 
 /** The only cipher suite that `RecordWriter` implements. */
 export const CIPHER_SUITE = "TLS_AES_128_GCM_SHA256";
 export const ContentType = { changeCipherSpec: 20, alert: 21, handshake: 22, applicationData: 23 } as const;
-
-function der(tag: number, ...parts: (Uint8Array | string)[]): Buffer {
-  const content = Buffer.concat(parts.map((part) => (typeof part === "string" ? Buffer.from(part, "hex") : part)));
-  const { length } = content;
-  const size = length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff];
-  return Buffer.concat([Uint8Array.of(tag, ...size), content]);
-}
-
-/** Returns the PEM of the CA certificate `CN=<level>`, issued by `CN=<issuerLevel>` (RFC 5280, section 4.1). */
-function certificate(level: number, publicKey: KeyObject, issuerLevel: number, issuerKey: KeyObject): string {
-  const name = (n: number) => der(0x30, der(0x31, der(0x30, der(0x06, "550403"), der(0x0c, Buffer.from(`${n}`)))));
-  const startOf = (year: number) => der(0x18, Buffer.from(`${year}0101000000Z`));
-  const ecdsaWithSha256 = der(0x30, der(0x06, "2a8648ce3d040302"));
-  const isCa = der(0x30, der(0x06, "551d13"), der(0x04, der(0x30, der(0x01, "ff"))));
-  const content = der(
-    0x30,
-    der(0xa0, der(0x02, "02")),
-    der(0x02, "01"),
-    ecdsaWithSha256,
-    name(issuerLevel),
-    der(0x30, startOf(2020), startOf(2120)),
-    name(level),
-    publicKey.export({ format: "der", type: "spki" }),
-    der(0xa3, der(0x30, isCa)),
-  );
-  const signature = der(0x03, "00", sign("sha256", content, issuerKey));
-  return new X509Certificate(der(0x30, content, ecdsaWithSha256, signature)).toString();
-}
-
-const chains = new Map<string, SecureContext>();
-
-/** Returns a client identity with this many untrusted issuers, on the curve whose signatures are slowest to verify. */
-export function untrustedChain(issuers: number, maxVersion: SecureVersion): SecureContext {
-  const known = chains.get(issuers + maxVersion);
-  if (known !== undefined) return known;
-  const own = generateKeyPairSync("ec", { namedCurve: "P-256" });
-  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "sect571r1" });
-  const chain = times(issuers + 1, (level) =>
-    certificate(level, level === 0 ? own.publicKey : publicKey, Math.min(level + 1, issuers), privateKey),
-  );
-  const key = own.privateKey.export({ format: "pem", type: "pkcs8" });
-  const context = createSecureContext({ key, cert: chain.join(""), maxVersion });
-  chains.set(issuers + maxVersion, context);
-  return context;
-}
 
 export interface HeldHandshake {
   /** The client's messages after its ClientHello, which have not been sent. */

@@ -1,0 +1,105 @@
+/**
+ * Finds certificate chains that are short, but that OpenSSL takes long to process. OpenSSL decodes and verifies a whole chain
+ * in one step, before it learns that no trusted CA has signed it. Without these checks, 16 KiB can take several seconds.
+ *
+ * The input comes from an attacker, so this module has its own reader, which visits each value at most once. asn1js needs
+ * seconds for a very long OID.
+ */
+
+/** The OIDs of the two kinds of field in explicit curve parameters begin with this (RFC 3279, section 2.3.5). */
+const FIELD_TYPE = Buffer.from("2a8648ce3d01", "hex");
+const SUBJECT_ALT_NAME = "551d11";
+const NAME_CONSTRAINTS = "551d1e";
+const DISTRIBUTION_POINTS = "551d1f";
+
+/** The size of a chain's names times the size of its name constraints. At this limit, comparing them takes under 0.1 s. */
+const MAX_CONSTRAINT_PRODUCT = (4 << 10) ** 2;
+/** The total size of the issuer names that OpenSSL copies for relative distribution points, and keeps during the handshake. */
+const MAX_COPIED_NAME_BYTES = 4 << 10;
+
+const Tag = { octets: 0x04, context0: 0x80, context1: 0x81, context3: 0x83 } as const;
+const CONSTRUCTED = 0x20;
+const LONG_TAG = 0x1f;
+const LONG_LENGTH = 0x80;
+
+/** An ASN.1 value. */
+interface Value {
+  readonly tag: number;
+  readonly content: Buffer;
+  /** The offset after it, in the bytes from which it was read. */
+  readonly end: number;
+}
+
+/** Returns the reason why OpenSSL must not get these DER certificates, or null. */
+export function chainCostProblem(chain: readonly Buffer[]): string | null {
+  // Decoding a point on a self-made curve can take 0.1 s. RFC 5480 forbids such keys, and Java rejects them too.
+  if (chain.some((certificate) => certificate.includes(FIELD_TYPE))) {
+    return "a certificate in its chain has explicit curve parameters: reissue it for a key on a named curve";
+  }
+  const total = { nameBytes: 0, constraintBytes: 0, copiedNameBytes: 0 };
+  try {
+    for (const certificate of chain) addSizes(certificate, total);
+  } catch (error) {
+    if (error instanceof RangeError) return "a certificate in its chain is not in DER format";
+    throw error;
+  }
+  if (total.nameBytes * total.constraintBytes > MAX_CONSTRAINT_PRODUCT) {
+    return `its chain has ${total.nameBytes} bytes of names and ${total.constraintBytes} bytes of name constraints, which take too long to compare: issue a certificate with fewer names`;
+  }
+  if (total.copiedNameBytes > MAX_COPIED_NAME_BYTES) {
+    return "its chain has too many CRL distribution points whose names are relative to the issuer: give them full names";
+  }
+  return null;
+}
+
+/** Follows RFC 5280, section 4.1. @throws RangeError if the certificate is malformed */
+function addSizes(certificate: Buffer, total: { nameBytes: number; constraintBytes: number; copiedNameBytes: number }) {
+  const fields = valuesIn(readValue(readValue(certificate).content));
+  const [, , issuer, , subject, ...optional] = hasTag(fields[0], Tag.context0) ? fields.slice(1) : fields;
+  if (issuer === undefined || subject === undefined) throw new RangeError("a field is missing");
+  total.nameBytes += subject.content.length;
+  const extensions = optional.find((field) => hasTag(field, Tag.context3));
+  if (extensions === undefined) return;
+  for (const extension of valuesIn(readValue(extensions.content))) {
+    const parts = valuesIn(extension);
+    const value = parts.at(-1);
+    // OpenSSL would join the segments of a constructed string.
+    if (value?.tag !== Tag.octets) throw new RangeError("an extension has no value");
+    const oid = parts[0]?.content.toString("hex");
+    if (oid === SUBJECT_ALT_NAME) total.nameBytes += value.content.length;
+    else if (oid === NAME_CONSTRAINTS) total.constraintBytes += value.content.length;
+    else if (oid === DISTRIBUTION_POINTS) {
+      total.copiedNameBytes += valuesIn(readValue(value.content)).filter(isRelative).length * issuer.content.length;
+    }
+  }
+}
+
+/** Whether a distribution point has a `nameRelativeToCRLIssuer` (RFC 5280, section 4.2.1.13). */
+function isRelative(point: Value): boolean {
+  return valuesIn(point).some((field) => hasTag(field, Tag.context0) && hasTag(readValue(field.content), Tag.context1));
+}
+
+/** Ignores whether the value is marked as constructed, as OpenSSL does for lists. */
+function hasTag(value: Value | undefined, tag: number): boolean {
+  return value !== undefined && (value.tag & ~CONSTRUCTED) === tag;
+}
+
+function valuesIn({ content }: Value): Value[] {
+  const values: Value[] = [];
+  for (let offset = 0; offset < content.length; offset = (values.at(-1) as Value).end) {
+    values.push(readValue(content, offset));
+  }
+  return values;
+}
+
+/** @throws RangeError if the value is incomplete, or has a form of tag or length that only BER allows here */
+function readValue(bytes: Buffer, offset = 0): Value {
+  const tag = bytes.readUInt8(offset);
+  const first = bytes.readUInt8(offset + 1);
+  if ((tag & LONG_TAG) === LONG_TAG || first === LONG_LENGTH) throw new RangeError("a value is not in DER format");
+  const lengthBytes = first < LONG_LENGTH ? 0 : first - LONG_LENGTH;
+  const start = offset + 2 + lengthBytes;
+  const end = start + (lengthBytes === 0 ? first : bytes.readUIntBE(offset + 2, lengthBytes));
+  if (end > bytes.length) throw new RangeError("a value is incomplete");
+  return { tag, content: bytes.subarray(start, end), end };
+}
