@@ -191,6 +191,8 @@ const vivariumOnly = [
   "ssl.quorum.keyStore.keyPath",
   "ssl.ocsp.responderUrl",
   "ssl.quorum.ocsp.responderUrl",
+  "ssl.maxHandshakeBytes",
+  "ssl.quorum.maxHandshakeBytes",
   ...["jwks", "issuer", "audience", "algorithms", "claims", "superUser", "clockTolerance", "ignoreExpired"].map(
     (part) => `token.${part}`,
   ),
