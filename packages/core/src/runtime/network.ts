@@ -88,9 +88,9 @@ export interface Connection {
   onClose: (error: Error | null) => void;
 
   /**
-   * Sends `bytes`, which must not change until they have been sent. Returns false to signal backpressure: the caller
-   * should stop writing until `onDrain`. With TLS, do not write before `onConnect`. Does nothing after `end`, `destroy`
-   * or a connection failure.
+   * Sends `bytes`, which must not change until `bufferedBytes` no longer counts them. Returns false to signal backpressure:
+   * the caller should stop writing until `onDrain`. With TLS, do not write before `onConnect`. Does nothing after `end`,
+   * `destroy` or a connection failure.
    */
   write(bytes: Uint8Array): boolean;
   /** Suspends `onData` until `resume`, which applies backpressure to the peer. */

@@ -461,7 +461,8 @@ class NodeConnection implements Connection {
 
   /**
    * Writes to the socket. A TLS socket encrypts the bytes immediately if its queue is empty and they are not too many.
-   * Otherwise it reads them later, when the caller may have reused the buffer, so they are copied first.
+   * Otherwise it reads them later. Below the high-water mark, `bufferedBytes` does not show that, and the caller may
+   * reuse the buffer, so they are copied first. Copies of large writes would cause many full garbage collections.
    */
   write(bytes: Uint8Array): boolean {
     const socket = this.#socket;
@@ -469,7 +470,8 @@ class NodeConnection implements Connection {
     if (!socket.writable) return false;
     const isSplit = this.#transport !== null && bytes.length > this.#transport.maxWriteBytes;
     const isReadLater = this.#isSecure && (socket.writableLength > 0 || socket.connecting || isSplit);
-    return socket.write(isReadLater ? Uint8Array.prototype.slice.call(bytes) : bytes);
+    const needsCopy = isReadLater && socket.writableLength + bytes.length < socket.writableHighWaterMark;
+    return socket.write(needsCopy ? Uint8Array.prototype.slice.call(bytes) : bytes);
   }
 
   #deferWrite(bytes: Uint8Array): boolean {

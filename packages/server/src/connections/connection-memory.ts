@@ -135,7 +135,7 @@ export class ConnectionMemory implements MemoryConsumer {
       this.#queuedBytes = sendBuffer.queuedBytes;
     }
 
-    // TLS holds a second copy of the unsent output.
+    // TLS holds encrypted copies of the unsent output, or of its first part.
     const tlsBytes = this.#isTls ? TLS_BYTES + socketBytes : 0;
     const authBytes = IDENTITY_BYTES * authInfo.length + 2 * identityBytes + this.saslBytes;
     const outputBytes = heldEventBytes + sendBuffer.out.bytes.length + socketBytes;
