@@ -53,6 +53,8 @@ export interface Handshakes {
   readonly secureClients: Handshake;
   /** The handshake on the quorum and election ports, for both accepted and outgoing connections. */
   readonly peers: Handshake;
+  /** For each use of a TLS certificate, such as "quorum_client", whether the certificate lacks the usage that it needs. */
+  missingUsages?(): ReadonlyMap<string, boolean>;
   /** Releases the handshakes' resources when the server stops. */
   close(): void;
 }

@@ -79,7 +79,13 @@ export async function startIoThreads(options: {
 function clientTlsOf(config: ServerConfig): HandshakeConfig | undefined {
   const { file, secureClientPort, clientPortUnification, clientTls, clientCertReload, peerTls } = config;
   if (secureClientPort === undefined && !clientPortUnification) return undefined;
-  const withoutQuorumTls = { peerTls, sslQuorum: false, portUnification: false, sslQuorumReloadCertFiles: false };
+  const withoutQuorumTls = {
+    peerTls,
+    isDistributed: false,
+    sslQuorum: false,
+    portUnification: false,
+    sslQuorumReloadCertFiles: false,
+  };
   return { file, secureClientPort, clientPortUnification, clientTls, clientCertReload, ...withoutQuorumTls };
 }
 

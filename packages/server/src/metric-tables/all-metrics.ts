@@ -38,6 +38,7 @@ export function* collectMetrics(status: {
   readonly server: ServerInService | null;
   readonly stats: ServerStats;
   readonly digestAlarm?: DigestAlarm["state"];
+  readonly missingUsages?: ReadonlyMap<string, boolean> | undefined;
   readonly sessionPasswords?: SessionPasswordStatus | undefined;
   readonly ensemble?: EnsembleStatus | undefined;
 }): Generator<Metric, void, void> {

@@ -1,6 +1,6 @@
 /** Metrics for client connections, sessions and packets. */
 import { handshakeExceptions } from "@vivarium/core/runtime";
-import { counter, fraction, gauge, type MetricDefinition, summary } from "./metric.ts";
+import { counter, fraction, gauge, labeledBy, type MetricDefinition, summary } from "./metric.ts";
 
 export const connectionMetrics: readonly MetricDefinition[] = [
   gauge("num_alive_connections", "connections", "Open client connections.", ({ server }) => server?.listener.size),
@@ -92,6 +92,12 @@ export const connectionMetrics: readonly MetricDefinition[] = [
     "connections",
     "Connections on any port that were closed after an internal error in their handshake. Each one is a bug.",
     () => handshakeExceptions.count,
+  ),
+  labeledBy("use").gauge(
+    "tls_usage_missing",
+    "",
+    "1 if the TLS certificate lacks the usage that `quorum_client`, `quorum_server` or `client_port` needs, otherwise 0.",
+    ({ missingUsages = [] }) => new Map([...missingUsages].map(([use, isMissing]) => [use, Number(isMissing)])),
   ),
   gauge(
     "non_mtls_remote_conn_count",

@@ -18,6 +18,7 @@ export interface MetricSource {
   readonly server: ServerInService | null;
   readonly stats: ServerStats;
   readonly digestAlarm?: DigestAlarm["state"];
+  readonly missingUsages?: ReadonlyMap<string, boolean> | undefined;
   readonly sessionPasswords?: SessionPasswordStatus | undefined;
   /** The state of this ensemble member; undefined on a standalone server. */
   readonly ensemble: EnsembleStatus | undefined;

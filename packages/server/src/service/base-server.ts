@@ -79,6 +79,7 @@ export abstract class BaseServer {
       stats: this.stats,
       budget: this.options.environment.budget,
       digestAlarm: database?.digestAlarm.state ?? "closed",
+      missingUsages: this.options.environment.handshakes.missingUsages?.(),
       lastSnapshot: database?.lastSnapshot ?? null,
       lastSafe: database?.lastSafe ?? 0,
       diskMonitor: this.diskMonitor,

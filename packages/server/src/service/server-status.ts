@@ -28,6 +28,8 @@ export interface ServerStatus {
   readonly clusterId: ClusterId | null;
   /** Which session passwords the server issues and accepts; undefined until the data is loaded. */
   readonly sessionPasswords?: SessionPasswordStatus | undefined;
+  /** For each use of a TLS certificate, whether the certificate lacks the usage that it needs. */
+  readonly missingUsages?: ReadonlyMap<string, boolean> | undefined;
   /** The ID from the myid file; 0 on a standalone server. */
   readonly serverId: number;
   /** The bound plaintext client port; -1 if it is not open. */

@@ -167,8 +167,14 @@ test("a renewal takes over when the old certificate expires, with its renewed CA
     prefix: "ssl.",
     file: undefined,
   };
-  const context = await ReloadingContext.open({ files, reload: false, clock: new NodeClock(), logger: silentLogger });
-  const presented = () => context.tls.chains.flat().map(({ serialNumber }) => serialNumber);
+  const context = await ReloadingContext.open({
+    files,
+    uses: [],
+    reload: false,
+    clock: new NodeClock(),
+    logger: silentLogger,
+  });
+  const presented = () => context.tls.chains.server.flat().map(({ serialNumber }) => serialNumber);
   assert.deepEqual(presented(), [old.certificate.serialNumber, ca.certificate.serialNumber]);
   t.mock.method(Date, "now", () => Date.parse(old.certificate.validTo));
   assert.deepEqual(presented(), [renewal.certificate.serialNumber, ca.certificate.serialNumber]);

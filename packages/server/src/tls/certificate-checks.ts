@@ -10,12 +10,20 @@ import { decode, elementsOf, hasTag, octetsOf, oidOf } from "./asn1.ts";
 /** The side of a TLS connection that presents a certificate. */
 export type Role = "client" | "server";
 
-const EXTENDED_KEY_USAGES = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2" };
+/** OpenSSL and Java accept Netscape's and Microsoft's Server Gated Cryptography in place of serverAuth. */
+const EXTENDED_KEY_USAGES = {
+  server: ["1.3.6.1.5.5.7.3.1", "2.16.840.1.113730.4.1", "1.3.6.1.4.1.311.10.3.3"],
+  client: ["1.3.6.1.5.5.7.3.2"],
+};
+
+const KEY_USAGE = "2.5.29.15";
+const DIGITAL_SIGNATURE = 0x80;
 
 /** The extensions that restrict a key's purpose, and the bits of their first byte that allow each role. */
-const USAGE_BITS: ReadonlyMap<string, Readonly<Record<Role, number>>> = new Map([
-  ["2.5.29.15", { client: 0x88, server: 0xa8 }], // keyUsage: digitalSignature, keyAgreement, and keyEncipherment for servers
-  ["2.16.840.1.113730.1.1", { client: 0x80, server: 0x40 }], // nsCertType
+const USAGE_BITS: ReadonlyMap<string, Readonly<Record<Role, number> & { name: string }>> = new Map([
+  // digitalSignature, keyAgreement, and keyEncipherment for servers.
+  [KEY_USAGE, { name: "keyUsage", client: 0x88, server: 0xa8 }],
+  ["2.16.840.1.113730.1.1", { name: "nsCertType", client: 0x80, server: 0x40 }],
 ]);
 
 /** The other extensions that may be critical. Source: OpenSSL's `X509_supported_extension`. */
@@ -52,9 +60,37 @@ export function isValidAt({ validFrom, validTo }: X509Certificate, nowMs: number
   return Date.parse(validFrom) <= nowMs && nowMs < Date.parse(validTo);
 }
 
-/** Whether the extended key usage, if there is one, allows the role. */
+/** Returns the subject on one line, for messages. */
+export const nameOf = ({ subject }: X509Certificate): string => subject?.replaceAll("\n", ", ") ?? "(no subject)";
+
+/** Whether the extended key usage, if there is one, allows the role. Unlike Java, OpenSSL ignores anyExtendedKeyUsage. */
 export function allowsRole({ keyUsage }: X509Certificate, role: Role): boolean {
-  return keyUsage?.includes(EXTENDED_KEY_USAGES[role]) ?? true;
+  return keyUsage?.some((oid) => EXTENDED_KEY_USAGES[role].includes(oid)) ?? true;
+}
+
+/** Returns the name of the extension, if any, for which OpenSSL rejects a leaf certificate in this role. */
+export function excludingExtension(leaf: X509Certificate, role: Role): string | undefined {
+  if (!allowsRole(leaf, role)) return "extendedKeyUsage";
+  return [...USAGE_BITS].find(([oid, bits]) => !allowsAnyBit(leaf, oid, bits[role]))?.[1].name;
+}
+
+/** Whether the key usage, if there is one, has digitalSignature. Java requires it, except for the obsolete TLS_RSA suites. */
+export function allowsSignatures(leaf: X509Certificate): boolean {
+  return allowsAnyBit(leaf, KEY_USAGE, DIGITAL_SIGNATURE);
+}
+
+/** Whether the extension is absent, or has one of the bits in its first byte. */
+function allowsAnyBit(certificate: X509Certificate, oid: string, bits: number): boolean {
+  try {
+    return extensionsOf(certificate).every((extension) => {
+      if (extension.oid !== oid) return true;
+      const usage = extension.value();
+      return usage instanceof BitString && ((usage.valueBlock.valueHexView[0] ?? 0) & bits) !== 0;
+    });
+  } catch {
+    // A malformed certificate allows nothing.
+    return false;
+  }
 }
 
 /** Whether `issuer` has the issuer's name, may sign certificates, and made the signature. */
@@ -104,12 +140,7 @@ export function isSupported({ oid, isCritical }: Extension): boolean {
 
 function hasUsableExtensions(certificate: X509Certificate, role: Role): boolean {
   try {
-    return extensionsOf(certificate).every((extension) => {
-      const allowedBits = USAGE_BITS.get(extension.oid)?.[role];
-      if (allowedBits === undefined) return isSupported(extension);
-      const usage = extension.value();
-      return usage instanceof BitString && ((usage.valueBlock.valueHexView[0] ?? 0) & allowedBits) !== 0;
-    });
+    return extensionsOf(certificate).every(isSupported) && excludingExtension(certificate, role) === undefined;
   } catch {
     // A malformed certificate is rejected.
     return false;

@@ -74,7 +74,7 @@ export class Https {
     const reload = prefix === "ssl." ? config.clientCertReload : config.sslQuorumReloadCertFiles;
     if (settings.keyStore === undefined) throw new ConfigError([{ file, ...noKeyStore(prefix) }]);
     const files = { settings, prefix, file };
-    return new Https(options, await ReloadingContext.open({ files, reload, clock, logger }));
+    return new Https(options, await ReloadingContext.open({ files, reload, uses: ["https"], clock, logger }));
   }
 
   /**

@@ -3,10 +3,12 @@
  * load it.
  */
 export { certificateNames } from "./certificate-names.ts";
+export { CERTIFICATE_USES, missingUsages } from "./certificate-usage.ts";
 export { certificateOf } from "./client-certificate.ts";
 export { type ClientTlsOptions, openClientTls } from "./client-tls.ts";
 export { Https } from "./https.ts";
 export { checkMemberCertificates } from "./member-certificates.ts";
 export { type HandshakeConfig, type OpenHandshakesOptions, openHandshakes } from "./open-handshakes.ts";
 export { selfSigned } from "./self-signed.ts";
-export { checkStrictness } from "./strictness.ts";
+export { checkStrictness, storesOf } from "./strictness.ts";
+export { loadContext } from "./tls-context.ts";

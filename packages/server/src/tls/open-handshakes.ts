@@ -1,5 +1,6 @@
 import { type Clock, type Handshakes, type Logger, plainHandshakes } from "@vivarium/core/runtime";
 import type { ServerConfig, TlsSettings } from "../config/index.ts";
+import { quorumUses } from "./certificate-usage.ts";
 import { type HostResolver, memberResolver, systemResolver } from "./host-resolver.ts";
 import { ReloadingContext } from "./reloading-context.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
@@ -9,6 +10,7 @@ import { TlsHandshake } from "./tls-handshake.ts";
 export type HandshakeConfig = Pick<
   ServerConfig,
   | "file"
+  | "isDistributed"
   | "secureClientPort"
   | "clientPortUnification"
   | "clientTls"
@@ -41,6 +43,7 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
     const current = await ReloadingContext.open({
       files: { settings, prefix, file },
       reload,
+      uses: isForMembers ? quorumUses(config) : ["client_port"],
       isForMembers,
       clock,
       logger,
@@ -60,7 +63,8 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
   const close = () => {
     for (const current of contexts) current.close();
   };
-  const handshakes = { ...plainHandshakes, close };
+  const missingUsages = () => new Map(contexts.flatMap((current) => current.missingUsages));
+  const handshakes = { ...plainHandshakes, missingUsages, close };
   try {
     if (config.secureClientPort !== undefined || clientPortUnification) {
       const current = await open(clientTls, "ssl.", config.clientCertReload);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { type Clock, collectLogs, NodeClock } from "@vivarium/core/runtime";
 import { createTempDirectory, needsPosix } from "@vivarium/test-support";
 import { ReloadingContext } from "./reloading-context.ts";
-import { type IssuedCertificate, issue } from "./testing/certificates.ts";
+import { extendedKeyUsage, type IssuedCertificate, issue, pemOf } from "./testing/certificates.ts";
 import { configOf } from "./testing/secure-port.ts";
 import { testdata } from "./testing/testdata.ts";
 import { loadContext, type TlsFiles } from "./tls-context.ts";
@@ -54,7 +54,7 @@ test(
     writeSecret(volume, issue("first"));
     const { clock, poll } = pollingClock();
     const files = filesFor(join(volume, "tls.crt"), join(volume, "tls.key"));
-    const context = await ReloadingContext.open({ files, reload: true, clock, logger: collectLogs().logger });
+    const context = await ReloadingContext.open({ files, reload: true, uses: [], clock, logger: collectLogs().logger });
     assert.equal(context.tls.certificate.subject, "CN=first");
 
     writeSecret(volume, issue("second"));
@@ -72,6 +72,32 @@ test(
     context.close();
   },
 );
+
+test("a renewal without clientAuth is loaded with one warning, and reported until it is replaced", async () => {
+  const file = join(root, "renewed.pem");
+  const install = (certificate: IssuedCertificate) => writeFileSync(file, pemOf([certificate]));
+  install(issue("first"));
+  const { clock, poll } = pollingClock();
+  const { logger, records } = collectLogs();
+  const { peerTls } = configOf({ "ssl.quorum.keyStore.location": file });
+  const files = { settings: peerTls, prefix: "ssl.quorum.", file: undefined };
+  const context = await ReloadingContext.open({ files, reload: true, uses: ["quorum_client"], clock, logger });
+
+  install(issue("renewed", { critical: extendedKeyUsage("serverAuth") }));
+  await poll();
+  await poll();
+  assert.equal(context.tls.certificate.subject, "CN=renewed");
+  assert.deepEqual(context.missingUsages, [["quorum_client", true]]);
+
+  install(issue("third"));
+  await poll();
+  assert.deepEqual(context.missingUsages, [["quorum_client", false]]);
+  assert.deepEqual(
+    records.filter(({ level }) => level === "warn").map(({ fields }) => fields["problem"]),
+    ["the extendedKeyUsage of CN=renewed does not allow clientAuth"],
+  );
+  context.close();
+});
 
 for (const [location, keyPath, error] of [
   ["ca.pem", "missing.key", /keyStore\.keyPath.*missing\.key cannot be used/],

@@ -1,6 +1,7 @@
 import { stat } from "node:fs/promises";
 import { errorMessage } from "@vivarium/core/base";
 import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
+import { CERTIFICATE_USES, type CertificateUse, missingUsages } from "./certificate-usage.ts";
 import { MemberStatuses } from "./member-statuses.ts";
 import { RevocationChecker } from "./revocation-checker.ts";
 import { filesOf, loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
@@ -14,6 +15,8 @@ const POLL_INTERVAL_MS = 2000;
 export interface ReloadingContextOptions {
   readonly files: TlsFiles;
   readonly reload: boolean;
+  /** What the certificates are used for, which decides the usages that they need. */
+  readonly uses: readonly CertificateUse[];
   /** Whether the peers are ensemble members, whose OCSP statuses are refreshed in the background. */
   readonly isForMembers?: boolean;
   readonly clock: Clock;
@@ -24,6 +27,9 @@ export interface ReloadingContextOptions {
  * The TLS context of the client ports or the quorum ports. With `reload`, it is rebuilt when its files change, and new
  * connections use the new certificates. If the new files are invalid, a warning is logged and the previous context
  * stays active.
+ *
+ * A certificate that has expired or lacks a usage is loaded with a warning. Keeping the previous context would also keep
+ * its key, trust store and CRLs, which the operator may be replacing after a compromise.
  */
 export class ReloadingContext {
   #current: TlsContext;
@@ -32,6 +38,7 @@ export class ReloadingContext {
   readonly #options: ReloadingContextOptions;
   readonly #members: MemberStatuses | undefined;
   #filesVersion: string;
+  #missingUses: readonly CertificateUse[] = [];
   #timer: Timer | null = null;
   #isClosed = false;
 
@@ -67,6 +74,13 @@ export class ReloadingContext {
     return this.#current;
   }
 
+  /** For each use, whether the certificate lacks the usage that it needs. */
+  get missingUsages(): [CertificateUse, boolean][] {
+    // An idle port would otherwise report a certificate that its next handshake replaces.
+    void this.tls;
+    return this.#options.uses.map((use) => [use, this.#missingUses.includes(use)]);
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -78,6 +92,7 @@ export class ReloadingContext {
     try {
       this.#current = previous.reselect(nowMs);
       if (this.#current.certificate !== previous.certificate) this.#logCertificate("TLS certificate");
+      else this.#checkCertificates();
     } catch (error) {
       this.#current = { ...previous, reselectAtMs: Number.POSITIVE_INFINITY };
       const problem = errorMessage(error);
@@ -119,8 +134,22 @@ export class ReloadingContext {
       const fields = { setting: `${files.prefix}ciphersuites`, suites: skippedCiphers.join(",") };
       logger.warn("skipped cipher suites that Node.js does not support: remove them, or correct their names", fields);
     }
-    if (Date.parse(validTo) < this.#options.clock.wallMs()) {
-      logger.warn("this server's TLS certificate has expired, and peers will reject it: renew it", { validTo });
+    this.#checkCertificates();
+  }
+
+  /** Warns about the certificates that peers will reject. */
+  #checkCertificates(): void {
+    const { files, uses, clock, logger } = this.#options;
+    const chains = uses.flatMap((use) => this.#current.chains[CERTIFICATE_USES[use].role]);
+    for (const { validTo } of new Set(chains.map(([leaf]) => leaf))) {
+      if (Date.parse(validTo) < clock.wallMs())
+        logger.warn("this server's TLS certificate has expired, and peers will reject it: renew it", { validTo });
+    }
+    const missing = missingUsages(this.#current, uses);
+    this.#missingUses = missing.map(({ use }) => use);
+    for (const { usage, problem, consequence } of missing) {
+      const fields = { setting: `${files.prefix}keyStore.location`, usage, problem, consequence };
+      logger.warn("this server's TLS certificate lacks a required usage: install one that allows it", fields);
     }
   }
 }

@@ -1,7 +1,7 @@
 /** Finds the TLS stores and settings that work on Apache ZooKeeper and that this server deliberately rejects or skips. */
-import type { X509Certificate } from "node:crypto";
 import { ConfigError, formatProblem, type ServerConfig } from "../config/index.ts";
-import { hasWeakKey, isSignedBy, isValidAt, weakHashOf } from "./certificate-checks.ts";
+import { hasWeakKey, isSignedBy, isValidAt, nameOf, weakHashOf } from "./certificate-checks.ts";
+import { type CertificateUse, missingUsages, quorumUses } from "./certificate-usage.ts";
 import { loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
 
 export interface Strictness {
@@ -11,24 +11,37 @@ export interface Strictness {
   readonly notes: string[];
 }
 
-/** Inspects the stores of every port that uses TLS: client, gateway, quorum and admin. */
-export async function checkStrictness(config: ServerConfig): Promise<Strictness> {
+/** Returns the stores of every port that uses TLS: client, gateway, quorum and admin. */
+export function storesOf(config: ServerConfig): (TlsFiles & { readonly uses: readonly CertificateUse[] })[] {
   const { file, clientTls, peerTls } = config;
-  const hasAdminTls = config.adminEnabled && (config.adminForceHttps || config.adminPortUnification);
-  const sides: TlsFiles[] = [];
-  if (config.secureClientPort !== undefined || config.clientPortUnification || config.gatewayHttps) {
-    sides.push({ settings: clientTls, prefix: "ssl.", file });
-  }
-  if (config.sslQuorum || config.portUnification || hasAdminTls)
-    sides.push({ settings: peerTls, prefix: "ssl.quorum.", file });
+  const clientUses: CertificateUse[] = [];
+  if (config.secureClientPort !== undefined || config.clientPortUnification) clientUses.push("client_port");
+  if (config.gatewayHttps) clientUses.push("https");
+  const peerUses = quorumUses(config);
+  if (config.adminEnabled && (config.adminForceHttps || config.adminPortUnification)) peerUses.push("https");
+  const loadsPeerStores = config.sslQuorum || config.portUnification || peerUses.length > 0;
+  return [
+    ...(clientUses.length > 0 ? [{ settings: clientTls, prefix: "ssl.", file, uses: clientUses }] : []),
+    ...(loadsPeerStores ? [{ settings: peerTls, prefix: "ssl.quorum.", file, uses: peerUses }] : []),
+  ];
+}
+
+/** Inspects the stores of every port that uses TLS. */
+export async function checkStrictness(config: ServerConfig): Promise<Strictness> {
   const found: Strictness = { problems: [], notes: [] };
-  for (const side of sides) {
+  for (const side of storesOf(config)) {
     if (side.settings.keyStore === undefined) {
       found.problems.push(`${side.prefix}keyStore.location is not set, and HTTPS needs it.`);
       continue;
     }
     try {
-      inspect(await loadContext(side), side.prefix, found);
+      const context = await loadContext(side);
+      inspect(context, side.prefix, found);
+      for (const { use, problem, consequence, isOnlyForJava } of missingUsages(context, side.uses)) {
+        // A migration changes how members verify a certificate, but not how clients do.
+        const findings = use.startsWith("quorum_") && !isOnlyForJava ? found.problems : found.notes;
+        findings.push(`${side.prefix}keyStore.location: ${problem}. ${consequence} Replace the certificate.`);
+      }
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
       found.problems.push(...error.problems.map(formatProblem));
@@ -37,16 +50,15 @@ export async function checkStrictness(config: ServerConfig): Promise<Strictness>
   return found;
 }
 
-const nameOf = ({ subject }: X509Certificate): string => subject?.replaceAll("\n", ", ") ?? "(no subject)";
-
 function inspect(
   { chains, trusted, skippedCiphers }: TlsContext,
   prefix: string,
   { problems, notes }: Strictness,
 ): void {
   const nowMs = Date.now();
-  const own = chains.flat();
-  for (const leaf of new Set(chains.map(([certificate]) => certificate))) {
+  const ownChains = [...chains.server, ...chains.client];
+  const own = ownChains.flat();
+  for (const leaf of new Set(ownChains.map(([certificate]) => certificate))) {
     if (isValidAt(leaf, nowMs)) continue;
     problems.push(
       `${prefix}keyStore.location: ${nameOf(leaf)} is valid only from ${leaf.validFrom} to ${leaf.validTo}. Renew it.`,

@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { createSecureContext, type SecureContext, type SecureContextOptions, type SecureVersion } from "node:tls";
 import { javaScriptRuntime } from "@vivarium/core/runtime";
 import { ConfigError, type TlsSettings } from "../config/index.ts";
-import { weakHashOf } from "./certificate-checks.ts";
+import { type Role, weakHashOf } from "./certificate-checks.ts";
 import { namesakesIn } from "./certificate-path.ts";
 import { DEFAULT_CIPHER_SUITES, opensslCiphers } from "./cipher-suites.ts";
 import { withoutIssuerCycles } from "./issuer-cycles.ts";
@@ -29,8 +29,8 @@ export interface TlsContext {
   readonly certificate: X509Certificate;
   /** The certificates of the trust store. Empty if the public CAs are trusted instead. */
   readonly trusted: readonly X509Certificate[];
-  /** The certificates in use, each with its chain. */
-  readonly chains: readonly Identity["chain"][];
+  /** The certificates that this server presents in each role, each with its chain. */
+  readonly chains: Readonly<Record<Role, readonly Identity["chain"][]>>;
   /** The configured cipher suites that OpenSSL does not have. */
   readonly skippedCiphers: readonly string[];
   /** The wall-clock time at which another certificate of the key store may become the best one. */
@@ -86,7 +86,7 @@ function contextAt(loaded: LoadedFiles, nowMs: number): TlsContext {
     options,
     certificate: (asServer[0] as Identity).chain[0],
     trusted,
-    chains: [...new Set([...asServer, ...asClient])].map(({ chain }) => chain),
+    chains: { server: asServer.map(({ chain }) => chain), client: asClient.map(({ chain }) => chain) },
     skippedCiphers,
     reselectAtMs: nextSelectionChange(identities, nowMs),
     reselect: (laterMs) => contextAt(loaded, laterMs),

@@ -28,9 +28,9 @@ ca="openssl ca -config $work/ca.cnf -batch -notext -preserveDN"
 request() { # name, subject
   openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$work/$1.key" -subj "$2" -out "$work/$1.csr"
 }
-self_signed() { # name, subject
+self_signed() { # name, subject, optional extension
   request "$1" "$2"
-  echo "basicConstraints=critical,CA:true" > "$work/$1.ext"
+  echo "${3:-basicConstraints=critical,CA:true}" > "$work/$1.ext"
   $ca -selfsign -keyfile "$work/$1.key" -in "$work/$1.csr" -extfile "$work/$1.ext" -out "$work/$1.crt"
 }
 signed() { # name, subject, alternative names
@@ -43,6 +43,8 @@ self_signed ca "/O=Example/CN=Test CA"
 cp "$work/ca.crt" ca.pem
 self_signed untrusted "/CN=untrusted"
 cat "$work/untrusted.key" "$work/untrusted.crt" > untrusted.pem
+self_signed server-auth "/CN=server-auth" extendedKeyUsage=serverAuth
+cat "$work/server-auth.key" "$work/server-auth.crt" > server-auth.pem
 signed server "/O=Example/CN=server" "DNS:localhost,IP:127.0.0.1"
 signed elsewhere "/O=Example/CN=elsewhere" "DNS:elsewhere.example"
 signed bob "/DC=org/O=Example/CN=bob" "URI:spiffe://example.org/bob,DNS:bob.example,email:bob@example.org,IP:10.0.0.7,IP:2001:db8::1"

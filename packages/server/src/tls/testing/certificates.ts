@@ -44,6 +44,19 @@ const responderExtension = (url: string) =>
 const ECDSA_SHA256 = sequence(hex(Tag.oid, "2a8648ce3d040302"));
 const ECDSA_SHA1 = sequence(hex(Tag.oid, "2a8648ce3d0401"));
 
+const PURPOSES = {
+  serverAuth: "2b06010505070301",
+  clientAuth: "2b06010505070302",
+  any: "551d2500",
+  msSGC: "2b0601040182370a0303",
+};
+
+/** Returns an extendedKeyUsage extension for the option `critical`. */
+export function extendedKeyUsage(...purposes: (keyof typeof PURPOSES)[]): Record<string, string> {
+  const value = sequence(...purposes.map((purpose) => hex(Tag.oid, PURPOSES[purpose])));
+  return { "551d25": Buffer.from(value).toString("hex") };
+}
+
 function generateKey(rsaBits: number | undefined): KeyObject {
   return rsaBits === undefined
     ? generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey

@@ -26,6 +26,15 @@ export const clientSettings = {
   "ssl.trustStore.location": testdata("ca.pem"),
 };
 
+/** Makes a configuration that of member 1 of an ensemble. */
+export const ensembleSettings = {
+  clientPort: 2181,
+  initLimit: 10,
+  syncLimit: 5,
+  "server.1": "127.0.0.1:1:2",
+  "server.2": "127.0.0.1:3:4",
+};
+
 export type Settings = Readonly<Record<string, string | number | boolean>>;
 
 export function configOf(settings: Settings) {
@@ -33,7 +42,7 @@ export function configOf(settings: Settings) {
     name,
     value: `${value}`,
   }));
-  return parseConfig({ overrides }).config;
+  return parseConfig({ overrides, myid: { file: "myid", text: "1" } }).config;
 }
 
 /**
@@ -55,7 +64,7 @@ export class SecurePort {
   /** Opens the echo server. The second parameter selects the port whose handshake is used. */
   static async open(
     settings: Settings,
-    portKind: Exclude<keyof Handshakes, "close"> = "secureClients",
+    portKind: Exclude<keyof Handshakes, "close" | "missingUsages"> = "secureClients",
   ): Promise<SecurePort> {
     const securePort = new SecurePort();
     const { clock, logs } = securePort;
