@@ -12,6 +12,7 @@ import type { Terminal } from "../../terminal.ts";
 import { readIdentityWithDigest } from "../client-options.ts";
 import { probePort } from "../members/running-members.ts";
 import { findSecureAddress, TLS_ADVICE } from "../server/secure-access.ts";
+import { examineStoredUsages } from "./certificate-usage.ts";
 import { compareConfigs, examineConfig, type NamedConfig } from "./examine-config.ts";
 import { checkEnsemble } from "./examine-ensemble.ts";
 import { examineFiles } from "./examine-files.ts";
@@ -110,6 +111,7 @@ async function examine(plan: Plan): Promise<Diagnosis> {
       if (config === undefined) continue;
       configs.push({ file: location, config });
       parts.push(await examineStoredPasswords(new DataDirectories(config).snapshots, config));
+      parts.push(await examineStoredUsages(config, location));
       parts.push(await examineServerOf({ file: location, config }, plan));
     }
   }

@@ -4,11 +4,12 @@
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
-import { mkdir, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
 import { CreateMode, connect } from "@vivarium/client";
 import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
 import { NodeClock, NodeNetwork, silentLogger } from "@vivarium/core/runtime";
@@ -305,4 +306,38 @@ test("a leader that still answers srvr but creates no session is reported as hav
   await once(leader, "listening");
   const diagnosis = await examine(`127.0.0.1:${(leader.address() as AddressInfo).port}`, "--timeout", "5000");
   assert.deepEqual([diagnosis.code, kindsOf(diagnosis)], [1, ["no-quorum"]]);
+});
+
+test("a quorum certificate without clientAuth is found after a reload, and in the files", onLinux, async (t) => {
+  const testdata = (name: string) =>
+    fileURLToPath(new URL(`../../../../server/src/tls/testdata/${name}`, import.meta.url));
+  const keyStore = join(createTempDirectory(), "quorum.pem");
+  await copyFile(testdata("server.pem"), keyStore);
+  const settingsWith = (location: string) => `syncLimit=100
+forceSync=no
+autopurge.purgeInterval=1
+sslQuorum=true
+sslQuorumReloadCertFiles=true
+ssl.quorum.hostnameVerification=false
+ssl.quorum.keyStore.location=${location}
+ssl.quorum.trustStore.location=${testdata("ca.pem")}
+`;
+  const start = await createServerStarter(t);
+  const [first] = await Promise.all(
+    [1, 2, 3].map((id) => start(id, settingsWith(id === 1 ? keyStore : testdata("server.pem")))),
+  );
+  for (const host of hosts) await (await connect(host)).close();
+  const file = first?.status().config.file as string;
+  const usageFindings = async (target: string) =>
+    (await examine(target)).findings.filter(({ kind }) => kind === "certificate-usage");
+  assert.deepEqual(await usageFindings(file), []);
+
+  await copyFile(testdata("server-auth.pem"), keyStore);
+  while ((await usageFindings(hosts.join())).length === 0) t.signal.throwIfAborted();
+  const findings = await usageFindings(file);
+  assert.deepEqual(
+    findings.map(({ where }) => where),
+    [file, `server 1 (${hosts[0]})`],
+  );
+  for (const { cause } of findings) assert.match(cause, /does not allow clientAuth.* next election/);
 });

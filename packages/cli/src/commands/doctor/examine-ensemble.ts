@@ -13,6 +13,7 @@ import { adviceFor, escapeControls } from "@vivarium/core/base";
 import { formatHostAndPort, parentOf } from "@vivarium/core/protocol";
 import { ForeignNodeError, inspectLocks } from "@vivarium/recipes";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
+import { examineLiveUsages } from "./certificate-usage.ts";
 import { compareMembers, diagnoseComparison } from "./compare-members.ts";
 import { countersOf, reportedCounterFindings } from "./counter-findings.ts";
 import { examineLiveFailover } from "./failover.ts";
@@ -82,6 +83,7 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
       examineLivePasswords(members),
       examineLiveFailover(members),
       examineVersions(members),
+      await examineLiveUsages(servers),
     ];
     parts.push(await diagnoseComparison(comparison, { identity, limit: maxNodes }));
     if (isRefused) parts.push(couldNotCheck(REFUSED_SESSION));

@@ -1,0 +1,56 @@
+/** Finds certificates that lack a usage which their server needs. The TLS code is loaded only if there is something to check. */
+import { ConfigError, type ServerConfig } from "@vivarium/server/internal/config";
+import type { Diagnosis, Finding } from "./finding.ts";
+import type { ServerInfo } from "./query-servers.ts";
+
+const METRIC_SUFFIX = "_tls_usage_missing";
+
+function findingOf(where: string, missing: { usage: string; consequence: string; problem: string }): Finding {
+  const { usage, consequence, problem } = missing;
+  return {
+    kind: "certificate-usage",
+    severity: "warning",
+    where,
+    cause: `A TLS certificate does not allow ${usage}. ${consequence}`,
+    evidence: [problem],
+    remedy: `Install a certificate that allows ${usage} before you restart any server. See docs/operations/tls.md#certificate-usages.`,
+  };
+}
+
+/** Checks the key stores that a configuration file names. */
+export async function examineStoredUsages(config: ServerConfig, file: string): Promise<Diagnosis> {
+  const findings: Finding[] = [];
+  const notes: string[] = [];
+  if (config.clientTls.keyStore === undefined && config.peerTls.keyStore === undefined) return { findings, notes };
+  const { loadContext, missingUsages, storesOf } = await import("@vivarium/server/internal/tls");
+  for (const store of storesOf(config).filter(({ settings }) => settings.keyStore !== undefined)) {
+    const setting = `${store.prefix}keyStore.location`;
+    try {
+      for (const missing of missingUsages(await loadContext(store), store.uses))
+        findings.push(findingOf(file, { ...missing, problem: `${setting}: ${missing.problem}.` }));
+    } catch (error) {
+      // The file may be a copy from another machine, and a key is often readable only by the server's user.
+      if (!(error instanceof ConfigError)) throw error;
+      const reasons = error.problems.map(({ key, message }) => `${key}: ${message}`).join("; ");
+      notes.push(`${file}: the certificates of ${setting} were not checked (${reasons}).`);
+    }
+  }
+  return { findings, notes };
+}
+
+/** Reports the certificates that running servers have loaded, which may differ from their files. */
+export async function examineLiveUsages(servers: readonly ServerInfo[]): Promise<Diagnosis> {
+  const affected = servers.filter(({ metrics }) =>
+    [...metrics].some(([name, value]) => name.endsWith(METRIC_SUFFIX) && value === 1),
+  );
+  if (affected.length === 0) return { findings: [], notes: [] };
+  const { CERTIFICATE_USES } = await import("@vivarium/server/internal/tls");
+  const findings = affected.flatMap(({ name, metrics }) =>
+    Object.entries(CERTIFICATE_USES).flatMap(([use, { role, consequence }]) => {
+      if (metrics.get(use + METRIC_SUFFIX) !== 1) return [];
+      const problem = `The metric ${use}${METRIC_SUFFIX} is 1. The server's log names the certificate, and says if only Java rejects it.`;
+      return findingOf(name, { usage: `${role}Auth`, consequence, problem });
+    }),
+  );
+  return { findings, notes: [] };
+}
