@@ -27,6 +27,24 @@ const withIoThread = (command) => `TEST_IO_THREADS=1 ${command}`;
 
 const abuse = (options) => `npm run abuse -- ${options}`;
 
+/** The tests of the code that replaces methods of Node.js's own objects. core/src/runtime/node-internals.ts lists that code. */
+const TLS_AND_HTTP_TESTS = [
+  // Any part of a path matches, so these two also select new tests.
+  "tls",
+  "http",
+  "core/src/runtime/node-",
+  "core/src/runtime/unread-input",
+  "core/src/runtime/io-threads",
+  "server/src/backup/admin-client",
+  "packages/admin",
+  "packages/gateway",
+  "testkit/src/half-close",
+  "testkit/src/test-server",
+  "cli/src/commands/gateway",
+  "cli/src/all-commands.slow",
+  "cli/io-threads",
+];
+
 const shortCrashRuns = [
   "npm run crash -- --rounds 40 --seed 1",
   "npm run crash -- --backup --rounds 8 --seed 1",
@@ -74,10 +92,11 @@ const entries = [
     nightly: ["npm run test:integration"],
   },
   {
-    // The CI workflow runs the unit tests on each version. These are the other tests that depend most on the runtime.
+    // The tests that depend most on the runtime. The CI workflow runs all unit tests on each supported version.
     name: "node-versions",
     ...inBothTiers(
-      "npm run node-versions -- cli/process.test cli/reuse-port cli/io-threads client-contract.slow handles.slow",
+      "npm run node-versions -- cli/process.test cli/reuse-port client-contract.slow handles.slow",
+      `npm run node-versions -- --newest ${TLS_AND_HTTP_TESTS.join(" ")}`,
       // The heap budgets apply only to this version.
       "npm run budgets -- --node 20.19",
     ),

@@ -11,8 +11,11 @@
  * - `unread-input.ts` and the server's `tls-transport.ts` replace `push` and `_read` of Node.js's own streams. The server's
  *   `limit-writes.ts` and `split-last-record.ts` replace `_write` and `_writev`.
  * - `tls-transport.ts` depends on how and when a TLS socket reads and writes the stream below it.
- * - `tls-acceptor.ts` runs each handshake on an object that inherits from a `tls.Server`.
+ * - `tls-acceptor.ts` runs each handshake on an object that inherits from a `tls.Server`, and replaces its `emit`.
  * - `http-input.ts` adds a "data" listener, so that the HTTP parser reads through the stream.
+ *
+ * The command's `output-monitor.ts` also replaces `_write` of a standard stream that is redirected to a file.
+ * `TLS_AND_HTTP_TESTS` in scripts/release/suites.mjs selects the tests of these files for the newest Node.js.
  */
 import type { Server as HttpServer } from "node:http";
 import net from "node:net";
