@@ -124,7 +124,8 @@ class HttpInput {
 /** Splits what a TLS socket has received while its client's certificate was being verified. */
 function splitBufferedInput(socket: Socket): void {
   if (socket.readableLength === 0) return;
-  const input: Buffer = socket.read();
+  // Without a size, Node.js 26 returns only the first chunk.
+  const input: Buffer = socket.read(socket.readableLength);
   for (let end = input.length; end > 0; end -= PARSER_CHUNK_BYTES) {
     socket.unshift(input.subarray(Math.max(0, end - PARSER_CHUNK_BYTES), end));
   }
