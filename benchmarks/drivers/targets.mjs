@@ -171,6 +171,7 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
         quorumProxy,
         commandPrefix,
         hasNamespaces,
+        memberSettings = [],
         measuresStalls = true,
       } = ensembleOptions;
       const dir = makeDirectory();
@@ -192,6 +193,7 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
         vivarium,
         ...(kind === "apache" ? { jvm } : {}),
       });
+      for (const [index, own] of memberSettings.entries()) ensemble.members[index].config = own;
       async function end() {
         await ensemble.stop();
         namespaces?.remove();

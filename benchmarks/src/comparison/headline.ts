@@ -17,6 +17,12 @@ const HEADLINES: Headlines = [
   ["ensemble.writes", "Three servers, pipelined writes: 30 × 20"],
   ["fixed.read.p99", "Three servers, p99 read latency at half of Apache's maximum rate"],
   ["fixed.write.p99", "Three servers, p99 write latency at the same rate"],
+  ["ensemble.tls.reads", "Three servers with mutual TLS for clients and members, pipelined reads: 30 × 20"],
+  ["ensemble.tls.writes", "Three servers with TLS, pipelined writes: 30 × 20"],
+  ["ensemble.tls.99.reads", "Three servers with TLS, reads: 99 × 1"],
+  ["ensemble.tls.99.writes", "Three servers with TLS, writes: 99 × 1"],
+  ["ensemble.tls.sequential", "Three servers with TLS, one write at a time through the leader"],
+  ["ensemble.tls.large.reads", "Three servers with TLS, reads of 100 kB: 30 × 1"],
   ["connections.500.reads", "Reads: 500 connections × 1 in flight"],
   ["connections.500.writes", "Writes: 500 × 1"],
   ["connections.5000.reads", "Reads: 5,000 × 1"],
@@ -25,6 +31,8 @@ const HEADLINES: Headlines = [
   ["connections.500.writes.cpu", "CPU time per write: 500 × 1"],
   ["reads", "Pipelined reads: 50 × 20"],
   ["writes", "Pipelined writes: 50 × 20"],
+  ["tls.50.reads", "Reads over mutual TLS: 50 × 1"],
+  ["tls.large.reads", "Reads of 100 kB over mutual TLS: 50 × 1"],
   ["sequential.read", "Median read latency: 1 × 1"],
   ["sequential.write", "Median write latency: 1 × 1"],
   ["storm"],
@@ -41,6 +49,9 @@ const README_HEADLINES: Headlines = [
   ["ensemble.500.reads", "Reads from 500 connections, one request in flight each"],
   ["ensemble.500.writes", "Writes from those connections"],
   ["connections.500.writes", "The same writes on a standalone server"],
+  ["ensemble.tls.reads", "Pipelined reads, with mutual TLS for clients and between the servers"],
+  ["ensemble.tls.writes", "Pipelined writes, with the same TLS"],
+  ["ensemble.tls.large.reads", "Reads of 100 kB, with the same TLS"],
   ["ensemble.memory", "Memory of each server after a load"],
 ];
 const PROJECTED_CORES = 8;
@@ -86,7 +97,7 @@ export function readmeSection(runs: readonly Results[]): string {
   const table = markdownTable(["Three servers, unless noted", candidate, baseline], cellsOf(runs, README_HEADLINES));
   const conditions = [
     `Measured in ${describeOrigin(runs, keysOf(README_HEADLINES))}, on one small machine whose speed varies by 30%,`,
-    "with values of 1 KiB, no TLS, every write synced to disk, and for the pauses",
+    "with values of 1 KiB and no TLS unless noted, every write synced to disk, and for the pauses",
     "[`fastFailover`](docs/operations/failure-detection.md#fast-failover), which the container image and the Helm chart turn on",
     "but your own `zoo.cfg` must set.",
   ];

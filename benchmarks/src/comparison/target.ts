@@ -114,7 +114,8 @@ export interface Target {
    * Starts a three-server ensemble with these additional settings, and waits until it serves clients. `nodeFlags` are
    * passed to the Node.js processes of Vivarium. `quorumProxy` receives each quorum port, and returns the port to which
    * the other members connect instead. `commandPrefix` returns what precedes a member's command line. `hasNamespaces`
-   * runs each member in its own network namespace, which needs root.
+   * runs each member in its own network namespace, which needs root. `memberSettings` has further settings for each
+   * member, in the order of `servers`.
    */
   startEnsemble(
     settings?: Settings,
@@ -124,6 +125,7 @@ export interface Target {
       readonly quorumProxy?: (port: number) => Promise<number>;
       readonly commandPrefix?: (dataDir: string) => string[];
       readonly hasNamespaces?: boolean;
+      readonly memberSettings?: readonly Settings[];
     },
   ): Promise<RunningEnsemble>;
   /** Starts an etcd cluster of this size, and waits until it serves clients. etcd only. */

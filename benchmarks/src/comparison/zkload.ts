@@ -25,6 +25,8 @@ export interface Load {
   readonly window: number;
   readonly readPercent: number;
   readonly sizeBytes: number;
+  /** Number of znodes, all of which zkload writes before each load. Default: 1,000. */
+  readonly znodes?: number;
   readonly seconds: number;
   /** Duration of the load before the measurement starts. Default: 1. */
   readonly leadInSeconds?: number;
@@ -73,7 +75,7 @@ export async function runLoad(program: string, servers: readonly LoadedServer[],
     t: load.seconds,
     r: load.readPercent,
     s: load.sizeBytes,
-    k: 1000,
+    k: load.znodes ?? 1000,
     u: load.leadInSeconds,
     R: load.ratePerSecond,
     o: load.creates === true ? "create" : undefined,

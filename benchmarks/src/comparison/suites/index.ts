@@ -24,7 +24,7 @@ import { snapshots } from "./snapshots.ts";
 import { speed } from "./speed.ts";
 import { stability } from "./stability.ts";
 import { start } from "./start.ts";
-import { handshakes, tls } from "./tls.ts";
+import { ensembleTls, handshakes, tls } from "./tls.ts";
 import { workloadSuites } from "./workloads.ts";
 import { zones } from "./zones.ts";
 
@@ -35,6 +35,7 @@ export const suites: readonly Suite[] = [
   connections,
   ioThreads,
   tls,
+  ensembleTls,
   handshakes,
   snapshots,
   memory,
