@@ -46,12 +46,13 @@ Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about two h
   --compare COMMIT   Compare this checkout with another commit, or a built checkout, instead of Apache ZooKeeper
   --profile DIR      Write a CPU profile of each server of this checkout to DIR; this slows the servers down
   --write-docs       Write the tables, plots and raw results to README.md, docs/ and benchmarks/results.md
-  --from FILE,...    Use these raw results instead of measuring; a suite in a later file replaces the earlier results
+  --from FILE,...    Use these raw results instead of measuring; a suite in a later file replaces the earlier results.
+                     With --only, measure those suites and take the others from the files
 
 Suites:
 ${suites.map(({ name, about }) => `  ${name.padEnd(24)} ${about}`).join("\n")}
 
-usage: npm run bench -- --paired [--earlier COMMIT] [--rounds 5]
+usage: npm run bench -- --paired [--earlier COMMIT] [--rounds 5] [--only standalone,tls,ensemble]
 
 Compares this checkout with Apache ZooKeeper, or with an earlier commit, in short alternating loads.
 That shows small differences on a noisy machine.

@@ -18,6 +18,7 @@ import {
   incidentTable,
   originWithCaveats,
   otherRows,
+  pairedSetups,
   parseRuns,
   plots,
   projectionTable,
@@ -55,8 +56,7 @@ function exitWithUsageError(message) {
 /** @param {import("../run.mjs").Options} values The options of benchmarks/run.mjs. */
 export async function benchServers(values) {
   if (values.earlier !== undefined) exitWithUsageError("--earlier needs --paired. Otherwise, use --compare.");
-  const runs =
-    values.from === undefined ? [await measure(values)] : combineRuns(values.from.split(",").flatMap(readRuns));
+  const runs = await collectRuns(values);
   const isComparison = runs.some(({ names }) => names.baseline !== undefined && !names.baseline.startsWith("Apache "));
   if (isComparison && runs.length > 1)
     exitWithUsageError("the results of --compare cannot be combined with other runs.");
@@ -69,12 +69,22 @@ export async function benchServers(values) {
   writeDocs(runs);
 }
 
-/** @param {{ earlier?: string, compare?: string, rounds?: string }} values The options of benchmarks/run.mjs. */
-export async function benchPaired({ earlier, compare, rounds = "5" }) {
+/** Returns the runs of `--from`, a new run, or both if `--only` names the suites to measure again. */
+async function collectRuns(values) {
+  if (values.from === undefined) return [await measure(values)];
+  const saved = values.from.split(",").flatMap(readRuns);
+  return combineRuns(values.only === undefined ? saved : [...saved, await measure(values)]);
+}
+
+/** @param {import("../run.mjs").Options} values The options of benchmarks/run.mjs. */
+export async function benchPaired({ earlier, compare, only, rounds = "5" }) {
+  const setups = only?.split(",") ?? pairedSetups;
+  if (!setups.every((name) => pairedSetups.includes(name)))
+    exitWithUsageError(`with --paired, --only accepts ${pairedSetups.join(", ")}, not ${only}.`);
   if (!/^[1-9]\d*$/.test(rounds)) exitWithUsageError(`--rounds must be a positive integer, not ${rounds}.`);
   const targets = await selectTargets([{ roles: ["candidate", "baseline"] }], { compare: earlier ?? compare });
   const zkload = await buildZkload(cache);
-  console.log(`\n${await comparePaired({ targets, rounds: Number(rounds), zkload, onProgress: console.log })}`);
+  console.log(`\n${await comparePaired({ targets, rounds: Number(rounds), setups, zkload, onProgress: console.log })}`);
 }
 
 function readRuns(file) {

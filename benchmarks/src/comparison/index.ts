@@ -3,7 +3,7 @@
 export { headlineSection, projectionTable, readmeSection } from "./headline.ts";
 export { incidentTable } from "./incident-table.ts";
 export { replaceBetweenMarks } from "./page.ts";
-export { comparePaired } from "./paired.ts";
+export { comparePaired, pairedSetups } from "./paired.ts";
 export { drawCurves, drawPlot, plots } from "./plots.ts";
 export { type Results, ResultsCollector, resultsText } from "./results.ts";
 export { type Plan, runSuites } from "./run-suites.ts";

@@ -9,21 +9,22 @@ import { settle, untilServing } from "./server-probes.ts";
 import { summarize } from "./spread.ts";
 import { inOrderOfRound } from "./suite.ts";
 import { leaderFirst, ONE_WRITE, WITHOUT_PROBE } from "./suites/sequential.ts";
-import { CLIENT_CERTIFICATE, secureSettings } from "./suites/tls.ts";
+import { CLIENT_CERTIFICATE, LARGE_READS, secureSettings } from "./suites/tls.ts";
 import { markdownTable } from "./table.ts";
 import type { Target } from "./target.ts";
 import { buildZkload, type Load, type LoadedServer, type LoadResult, runLoad } from "./zkload.ts";
 
 const PAIRS_PER_ROUND = 8;
-const SHORT_LOAD = { sizeBytes: 1024, seconds: 0.3, leadInSeconds: 0.1 };
+const SHORT_LOAD = { seconds: 0.3, leadInSeconds: 0.1 };
 /** Each target first runs each load for this long per server. */
 const WARM_UP_SECONDS = 1.5;
 const JVM_WARM_UP_SECONDS = 6;
 
 type Workload = { readonly title: string; readonly usesFollower?: boolean } & Pick<
   Load,
-  "connections" | "window" | "readPercent" | "certificate"
->;
+  "connections" | "window" | "readPercent" | "certificate" | "znodes"
+> &
+  Partial<Pick<Load, "sizeBytes">>;
 type Measured = Pick<LoadResult, "ops_s" | "cpu_us">;
 
 interface Deployment {
@@ -31,8 +32,15 @@ interface Deployment {
   end(): Promise<unknown>;
 }
 
-const SETUPS: readonly { start(target: Target): Promise<Deployment>; readonly workloads: readonly Workload[] }[] = [
+interface Setup {
+  readonly name: string;
+  start(target: Target): Promise<Deployment>;
+  readonly workloads: readonly Workload[];
+}
+
+const SETUPS: readonly Setup[] = [
   {
+    name: "standalone",
     start: startOneServer,
     workloads: [
       { title: "Pipelined reads: 50 × 20", connections: 50, window: 20, readPercent: 100 },
@@ -42,14 +50,18 @@ const SETUPS: readonly { start(target: Target): Promise<Deployment>; readonly wo
     ],
   },
   {
+    name: "tls",
     start: startSecureServer,
     workloads: [
       { title: "TLS, pipelined reads: 50 × 20", connections: 50, window: 20, readPercent: 100 },
       { title: "TLS, pipelined writes: 50 × 20", connections: 50, window: 20, readPercent: 0 },
       { title: "TLS, reads: 50 × 1", connections: 50, window: 1, readPercent: 100 },
+      { title: "TLS, reads of 100 kB: 50 × 1", connections: 50, ...LARGE_READS },
+      { title: "TLS, reads of 1 MB: 10 × 1", connections: 10, ...LARGE_READS, sizeBytes: 1_000_000, znodes: 4 },
     ].map((workload) => ({ ...workload, certificate: CLIENT_CERTIFICATE })),
   },
   {
+    name: "ensemble",
     start: startThreeServers,
     workloads: [
       { title: "Three servers, pipelined writes: 30 × 20", connections: 30, window: 20, readPercent: 0 },
@@ -59,21 +71,26 @@ const SETUPS: readonly { start(target: Target): Promise<Deployment>; readonly wo
   },
 ];
 
+/** The names of the groups of workloads. Each group has its own servers. */
+export const pairedSetups = SETUPS.map(({ name }) => name);
+
 export interface PairedOptions {
   /** This checkout, and the target to compare it with. */
   readonly targets: readonly [Target, Target];
   readonly rounds: number;
+  /** Which of the {@link pairedSetups} to measure. */
+  readonly setups: readonly string[];
   /** Path of the zkload executable. */
   readonly zkload: string;
   onProgress(line: string): void;
 }
 
 /** Returns a table of the first target's results divided by the second's: the median of the rounds, and their range. */
-export async function comparePaired({ targets, rounds, zkload, onProgress }: PairedOptions): Promise<string> {
+export async function comparePaired({ targets, rounds, setups, zkload, onProgress }: PairedOptions): Promise<string> {
   const ratios = new Map<string, Measured[]>();
   const secureZkload = await buildZkload(dirname(zkload), "tls");
   for (let round = 1; round <= rounds; round++) {
-    for (const { start, workloads } of SETUPS) {
+    for (const { start, workloads } of SETUPS.filter(({ name }) => setups.includes(name))) {
       const deployments = new Map<Target, Deployment>();
       try {
         for (const target of inOrderOfRound(round, targets)) deployments.set(target, await start(target));
@@ -86,6 +103,7 @@ export async function comparePaired({ targets, rounds, zkload, onProgress }: Pai
               workload.certificate === undefined ? zkload : secureZkload,
               usesFollower ? servers.toReversed() : servers,
               {
+                sizeBytes: 1024,
                 ...workload,
                 ...SHORT_LOAD,
                 seconds,
