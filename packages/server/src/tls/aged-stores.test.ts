@@ -12,7 +12,7 @@ import { ReloadingContext } from "./reloading-context.ts";
 import { selectIdentities } from "./select-identities.ts";
 import { checkStrictness } from "./strictness.ts";
 import { type IssuedCertificate, type IssueOptions, issue, pemOf } from "./testing/certificates.ts";
-import { clientSettings, configOf, SecurePort, type Settings } from "./testing/secure-port.ts";
+import { clientSettings, configOf, ensembleSettings, SecurePort, type Settings } from "./testing/secure-port.ts";
 
 const directory = createTempDirectory();
 
@@ -234,3 +234,21 @@ test("the migration check reports what Java accepts and this server does not, on
     }
   }
 });
+
+for (const [kilobytes, settings, expected] of [
+  [12, {}, /^$/],
+  [15, {}, /refuse CN=leaf, because its handshake has about \d+ bytes, .* raise ssl\.quorum\.maxHandshakeBytes\.$/],
+  [15, { "ssl.quorum.maxHandshakeBytes": 32_768 }, /^$/],
+  [15, { "ssl.quorum.clientAuth": "none" }, /^$/],
+] as const) {
+  test(`before a migration, a quorum chain of ${kilobytes} kB with ${JSON.stringify(settings)} gives ${expected}`, async () => {
+    const stores = {
+      "ssl.quorum.keyStore.location": store([leafOf(ca, { hosts: Array(10 * kilobytes).fill("h".repeat(98)) })]),
+      "ssl.quorum.trustStore.location": store([], [ca]),
+    };
+    const { problems } = await checkStrictness(
+      configOf({ ...ensembleSettings, sslQuorum: true, ...stores, ...settings }),
+    );
+    assert.match(problems.join("\n"), expected);
+  });
+}
