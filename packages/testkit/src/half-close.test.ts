@@ -5,7 +5,15 @@ import { connect as connectPlainly } from "node:net";
 import { test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { encode } from "@vivarium/core/jute";
-import { AddWatchMode, ConnectRequest, RequestHeader } from "@vivarium/core/protocol";
+import {
+  AddWatchMode,
+  ConnectRequest,
+  EventType,
+  KeeperState,
+  ReplyHeader,
+  RequestHeader,
+  WatcherEvent,
+} from "@vivarium/core/protocol";
 import { addWatch } from "@vivarium/test-support";
 import { TestServer } from "./index.ts";
 
@@ -20,6 +28,13 @@ function frame(...parts: Uint8Array[]): Buffer {
   return framed;
 }
 
+function changeEvent(zxid: number): Buffer {
+  const event = { type: EventType.NodeDataChanged, state: KeeperState.SyncConnected, path: LONG_PATH };
+  return frame(encode(ReplyHeader, { xid: -1, zxid, err: 0 }), encode(WatcherEvent, event));
+}
+
+// With TLS, `NodeConnection.write` also copies the output, so that case fails only if both safeguards are missing.
+// server/tls/reused-buffers.test.ts tests the copy alone.
 for (const tls of [false, true]) {
   test(`a client that half-closes ${tls ? "a TLS" : "a plain"} connection with unread output gets no reply of another`, async (t) => {
     const server = await TestServer.start({ tls });
@@ -27,9 +42,10 @@ for (const tls of [false, true]) {
     const other = await server.connect();
     await other.create("/secret", SECRET);
     await other.ensurePath(LONG_PATH);
+    const events: Buffer[] = [];
     const changeAndRead = async (reads: number) => {
       for (let count = 0; count < EVENTS; count++) {
-        await other.setData(LONG_PATH, "");
+        events.push(changeEvent((await other.setData(LONG_PATH, "")).mzxid));
         for (let read = 0; read < reads; read++) await other.getData("/secret");
       }
     };
@@ -49,7 +65,13 @@ for (const tls of [false, true]) {
     socket.end();
     await changeAndRead(1);
     const received = Buffer.concat(await socket.toArray());
-    assert.ok(received.length > EVENTS * LONG_PATH.length);
-    assert.equal(received.indexOf("secret"), -1);
+    // A search for the secret would find nothing, because the test preload overwrites freed buffers.
+    const damaged = events.findIndex(
+      (event, index) => !event.equals(received.subarray(index * event.length, (index + 1) * event.length)),
+    );
+    const intactEvents = damaged === -1 ? events : events.slice(0, damaged);
+    assert.ok(intactEvents.length >= EVENTS, `event ${damaged} is damaged or missing`);
+    // The server may have sent further events before it noticed the half-close.
+    assert.equal(received.length, Buffer.concat(intactEvents).length, `event ${damaged} is damaged`);
   });
 }
