@@ -11,6 +11,7 @@ export * from "./keeper-writes.ts";
 export * from "./platform.ts";
 export * from "./raw-client.ts";
 export * from "./requests.ts";
+export { searchableText } from "./searchable-text.ts";
 export { slowSteps } from "./slow-steps.ts";
 export { createTempDirectory } from "./temp-directory.ts";
 export { trackStop } from "./track-stop.ts";

@@ -3,7 +3,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { collectLogs, silentLogger } from "@vivarium/core/runtime";
-import { createTempDirectory } from "@vivarium/test-support";
+import { createTempDirectory, searchableText } from "@vivarium/test-support";
 import { ConfigError } from "../config/index.ts";
 import { loadAuthProviders } from "./load-auth-providers.ts";
 
@@ -85,5 +85,5 @@ test("a provider that throws or returns a promise authenticates no client and le
   }
   assert.equal(records.length, 4);
   assert.match(JSON.stringify(records[0]?.fields), /"scheme":"x","error":"SyntaxError","at":".*"/);
-  assert.doesNotMatch(JSON.stringify(records), /hush/);
+  assert.doesNotMatch(searchableText(records), /hush/);
 });

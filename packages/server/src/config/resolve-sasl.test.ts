@@ -81,7 +81,7 @@ test("an unusable JAAS file is an error that gives the file, line and fix", () =
       /^\/jaas\.conf:2: JAAS: section Server has no users.* Write user_bob="secret"/,
     ],
     [
-      `Server {\n com.example.Mine required a=secret; };`,
+      `Server {\n com.example.Mine required a=hunter2; };`,
       "",
       /^\/jaas\.conf:2: JAAS: the login module com\.example\.Mine/,
     ],
@@ -94,7 +94,7 @@ test("an unusable JAAS file is an error that gives the file, line and fix", () =
   ];
   for (const [jaas, lines, expected] of cases) {
     assert.match(errorOf(jaas, lines), expected);
-    assert.doesNotMatch(errorOf(jaas, lines), /a=secret/);
+    assert.doesNotMatch(errorOf(jaas, lines), /hunter2/);
   }
 });
 

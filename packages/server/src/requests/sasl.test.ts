@@ -6,7 +6,17 @@ import { decode, encode } from "@vivarium/core/jute";
 import { type ACL, CREATOR_ALL_ACL, ErrorCode, errorName, OpCode, Perms, SaslToken } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { createVerifier, DigestMd5Client, type SaslClient, ScramClient, writeVerifier } from "@vivarium/core/sasl";
-import { auth, create, getData, ping, type RawClient, type Reply, raw, setData } from "@vivarium/test-support";
+import {
+  auth,
+  create,
+  getData,
+  ping,
+  type RawClient,
+  type Reply,
+  raw,
+  searchableText,
+  setData,
+} from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const jaas = `Server {
@@ -61,7 +71,7 @@ for (const [name, by] of Object.entries({ "DIGEST-MD5": digest, "SCRAM-SHA-256":
     assert.equal(guesser.isClosed, true);
     const failures = bed.logs.records.filter(({ message }) => message === "a SASL login failed");
     assert.equal(failures.length, 1);
-    assert.doesNotMatch(JSON.stringify(bed.logs.records), /"secret"|mistaken/);
+    assert.doesNotMatch(searchableText(bed.logs.records), /secret|mistaken/);
     assert.equal(await login(bob, by("bob", "secret")), "OK", "other clients are unaffected");
     await bed.stop();
   });

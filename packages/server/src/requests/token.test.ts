@@ -13,6 +13,7 @@ import {
   getData,
   type RawClient,
   type Request,
+  searchableText,
   summarizePackets,
 } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
@@ -119,7 +120,7 @@ test("an invalid token gets AUTHFAILED and one log line with the reason but not 
     const lines = bed.logs.records.slice(before).filter(({ level }) => level === "warn");
     assert.equal(lines.length, 1, name);
     assert.match(String(lines[0]?.fields["reason"]), reason, name);
-    if (token.length > 20) assert.ok(!JSON.stringify(lines).includes(token.slice(-20)), name);
+    if (token.length > 20) assert.ok(!searchableText(bed.logs.records).includes(token.slice(-20)), name);
   }
   assert.equal(await other.outcome(getData("/after")), "NONODE");
 });

@@ -66,14 +66,21 @@ async function setUp(t: TestContext) {
   return { directory, write, serve };
 }
 
-/** Asserts that the text contains no secret, whether plain, in base64 or in hex. */
-function assertNoSecrets(text: string, ...extraSecrets: string[]): void {
+/** Returns the forms in which a secret can appear, also as a part of a longer value such as `user:password`. */
+function formsOf(secret: string | Uint8Array): string[] {
+  const bytes = Buffer.from(secret);
+  // Base64 encodes groups of three bytes, and a secret can start anywhere in a group.
+  const inBase64 = [0, 1, 2].map((start) =>
+    bytes.toString("base64", start, bytes.length - ((bytes.length - start) % 3)),
+  );
+  const hex = bytes.toString("hex");
+  const asInspected = hex.replace(/..\B/g, "$& ");
+  return [bytes.toString(), hex, asInspected, bytes.join(), ...inBase64];
+}
+
+function assertNoSecrets(text: string, ...extraSecrets: Uint8Array[]): void {
   for (const secret of [...secrets, ...extraSecrets]) {
-    for (const form of [
-      secret,
-      Buffer.from(secret).toString("base64").replace(/=+$/, ""),
-      Buffer.from(secret).toString("hex"),
-    ]) {
+    for (const form of formsOf(secret)) {
       const index = text.indexOf(form);
       assert.equal(index, -1, `${secret}: ${text.slice(Math.max(0, index - 200), index + 100)}`);
     }
@@ -120,15 +127,12 @@ test("a running server does not leak secrets in any response or log", { timeout:
   };
   const at = await ready();
   let responses = "";
-  const passwords: string[] = [];
+  const passwords: Uint8Array[] = [];
   const attempt = async (options: ClientOptions, path: string) => {
     try {
       const zk = await connect(at, options);
       try {
-        passwords.push(
-          Buffer.from(zk.session.password).toString("hex"),
-          Buffer.from(zk.session.password).toString("base64"),
-        );
+        passwords.push(Buffer.from(zk.session.password));
         await zk.create(path, "", { acl: CREATOR_ALL_ACL });
         await zk.setData(path, "x");
       } finally {
