@@ -19,12 +19,13 @@ function setup() {
       return true;
     },
   });
+  const clock = new VirtualClock();
   const host: ConnectionHost = {
     mayReceiveEvent: () => true,
     needsFlush: () => {},
     closing: () => {},
     memoryBudget: new MemoryBudget(),
-    clock: new VirtualClock(),
+    clock,
     watchBytesOf: () => 0,
     stats: new ServerStats(),
   };
@@ -41,7 +42,7 @@ function setup() {
     connection.sendBuffer.flush();
     return written.at(-1) as Uint8Array;
   };
-  return { socket, connection, send, taken };
+  return { socket, connection, send, taken, clock, budget: host.memoryBudget };
 }
 
 test("a buffer that a socket has sent is reused by any connection", () => {
@@ -65,4 +66,23 @@ test("a buffer is not overwritten until its socket has sent it", () => {
   slow.connection.sendBuffer.releaseSent();
   const next = other.send(9);
   assert.ok(unsentBuffers.some(({ buffer }) => buffer === next.buffer));
+});
+
+for (const isOutputInTransit of [false, true]) {
+  test(`a client ${isOutputInTransit ? "is not" : "is"} stalled by old output with isOutputInTransit=${isOutputInTransit}`, async () => {
+    const { socket, connection, send, clock } = setup();
+    Object.assign(socket, { bufferedBytes: SIZE, isOutputInTransit });
+    send(1);
+    await clock.run(60_000);
+    assert.equal(connection.memory.isProgressing(), isOutputInTransit);
+  });
+}
+
+test("the memory that a socket holds, such as ciphertext, is charged to its client", () => {
+  const { socket, connection, budget } = setup();
+  connection.memory.update();
+  const earlierBytes = budget.usedBytes;
+  Object.assign(socket, { heldBytes: SIZE });
+  connection.memory.update();
+  assert.equal(budget.usedBytes - earlierBytes, SIZE);
 });

@@ -759,3 +759,11 @@ test("an exception caused by a message that arrives with the greeting is not con
   fixture.dial(hostOf(3), 1, ELECTION_PORT).connection.write(concatBytes([greeting(3), framed("vote")]));
   await assert.rejects(fixture.settle(), /a bug in the election/);
 });
+
+test("the election port paces its input in small parts, because each notification can cause a reply", async (t) => {
+  const fixture = new ElectionFixture();
+  const network = fixture.network.host(hostOf(1));
+  const { mock } = t.mock.method(network, "listen");
+  await fixture.start(1, { network });
+  assert.ok((mock.calls[0]?.arguments[0].pacedChunkBytes ?? Number.NaN) <= 4096);
+});

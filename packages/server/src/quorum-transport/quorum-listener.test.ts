@@ -191,3 +191,11 @@ test("binding one of several addresses is enough, and the others are retried", a
   await listener.close();
   await assert.rejects(fixture.clock.runUntil(fixture.dialAsLearner(2, first)), /ECONNREFUSED/);
 });
+
+test("the quorum port paces its input", async (t) => {
+  const fixture = new QuorumPortFixture();
+  const network = fixture.network.host(hostOf(1));
+  const { mock } = t.mock.method(network, "listen");
+  await fixture.listenAsLeader(1, { network });
+  assert.notEqual(mock.calls[0]?.arguments[0].pacedChunkBytes, undefined);
+});

@@ -136,6 +136,28 @@ test("the copy of large output is freed only after it has been sent", () => {
   assert.equal(chunk.length, 0);
 });
 
+test("output that the client does not read is held, and is not in transit", () => {
+  const { socket, transport } = openTransport();
+  // A corked socket keeps its output, as one does whose peer has stopped reading.
+  socket.cork();
+  const secured = new Duplex({ write: (chunk) => transport.write(Buffer.from(chunk)) });
+  transport.onSecure(secured as Socket);
+  secured.write(Buffer.alloc(16 << 20));
+  assert.notEqual(socket.writableLength, 0);
+  assert.deepEqual([transport.heldBytes, transport.isOutputInTransit], [socket.writableLength, false]);
+});
+
+test("a handshake that the server has answered does not wait behind new ones", async () => {
+  const { clocks, queues, seen, socket, transport } = openTransport();
+  socket.cork();
+  socket.push(record(HANDSHAKE_RECORD, 95));
+  await clocks.handshakes.run(0);
+  transport.write(record(HANDSHAKE_RECORD, 95));
+  queues.hellos.push("", noop);
+  socket.push(record(HANDSHAKE_RECORD, 95));
+  assert.equal(seen.bytes, 200);
+});
+
 async function openPort(t: TestContext, settings: Settings = {}): Promise<SecurePort> {
   const port = await SecurePort.open({ ...clientSettings, ioThreads: 0, ...settings });
   t.after(() => port.close());
