@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 import { CreateMode } from "@vivarium/client";
 import { recipeTest } from "../testing/recipe-test.ts";
 import { inspectNode } from "./inspect-node.ts";
+import { readIfExists } from "./inspection.ts";
 
 const PATH = "/recipe";
 const DELAY_MS = 10;
@@ -31,3 +33,27 @@ for (const [type, name, mode] of [
     }
   });
 }
+
+const LONG = "x".repeat(10_000);
+const CHILDREN = 20;
+
+for (const [title, path, name, mode] of [
+  ["the names in a queue", PATH, `queue-|${LONG}|`, CreateMode.PERSISTENT_SEQUENTIAL],
+  ["the paths of a lock's contenders", `/${LONG}`, "lock-", CreateMode.EPHEMERAL_SEQUENTIAL],
+] as const) {
+  recipeTest(`an inspection reserves memory for ${title}, also beyond its limit`, async ({ zk }) => {
+    for (let count = 0; count < CHILDREN; count++)
+      await zk.create(`${path}/${name}`, null, { mode, makeParents: true });
+    let reservedBytes = 0;
+    await inspectNode({ zk, limit: 1, reserveMemory: (bytes) => (reservedBytes += bytes) }, path);
+    assert.ok(reservedBytes >= CHILDREN * LONG.length, `${reservedBytes} bytes`);
+    await zk.close();
+  });
+}
+
+recipeTest("data that is too large for a view is not downloaded", async ({ zk }) => {
+  await zk.create(PATH, LONG);
+  const { mock: reads } = mock.method(zk, "getData");
+  const node = await readIfExists(zk, PATH, LONG.length - 1);
+  assert.deepEqual([node?.stat?.dataLength, node?.data, reads.callCount()], [LONG.length, undefined, 0]);
+});
