@@ -72,6 +72,7 @@ for (const delimiter of ["", ..."@:/,; ?#=[]%\n", "://"]) {
         `${start}user:${password}@host:2181/app`,
       ]),
       `user:12/${password}@host:2181`,
+      "SECRET@host:2181",
       `host:2181?password=${password}`,
       `host:2181;password=${password}`,
     ];

@@ -37,3 +37,14 @@ test("failed admin commands map to HTTP statuses, including errors reported with
     await assert.rejects(running, { status, message: /the reason/ });
   }
 });
+
+test("the error for an unreachable admin server does not show the password in its URL", async () => {
+  const admin = new AdminServer("http://user:hunter2@127.0.0.1:1/commands");
+  const caller = { address: "127.0.0.1", security: undefined };
+  const authorization = `Basic ${btoa("alice:secret")}`;
+  await assert.rejects(admin.run({ method: "GET", command: "history", query: {}, authorization, caller }), (error) => {
+    assert.match(String(error), /is unreachable/);
+    assert.doesNotMatch(String(error), /hunter2/);
+    return true;
+  });
+});

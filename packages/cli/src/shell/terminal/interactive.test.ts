@@ -73,6 +73,16 @@ test("Ctrl-R finds earlier commands, except those with secrets", () =>
     await terminal.type("\x03", "> ");
   }));
 
+for (const line of ["echo connect me:hunter2@zk1", "echo 'zk://digest:me:two hunter2@zk1/a'"]) {
+  test(`Ctrl-R does not find ${line}`, () =>
+    withTerminal(async (terminal) => {
+      await terminal.type(`${line}\r`, /zk1[\s\S]*> $/);
+      await terminal.type("\x12", "(search)");
+      await terminal.type("hunter2", "(not found)");
+      await terminal.type("\x03", "> ");
+    }));
+}
+
 test("a watch event is printed above the line that is being typed", () =>
   withTerminal(async (terminal) => {
     await terminal.type("get -w /app\r", /hello\s[\s\S]*> $/);
