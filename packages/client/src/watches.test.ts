@@ -142,6 +142,21 @@ for (const otherCount of [0, 50]) {
   });
 }
 
+test("an event of a deep path does not cause a lookup for each ancestor", async (t) => {
+  const { zk, server, run } = await startHarness();
+  const delivered: unknown[] = [];
+  const watchSet = zk.addWatch("/a", { recursive: true, listener: (event) => delivered.push(event) });
+  await run(1);
+  await watchSet;
+  const { mock } = t.mock.method(Map.prototype, "get");
+  server.last.notify(NodeCreated, "/a".repeat(1000));
+  await run(1);
+  mock.restore();
+  const lookups = mock.calls.filter(({ arguments: [key] }) => typeof key === "string" && key.startsWith("/a"));
+  assert.equal(delivered.length, 1);
+  assert.ok(lookups.length < 10, `${lookups.length} lookups`);
+});
+
 test("all watches are restored on the next connection with the last seen zxid", async () => {
   const { zk, server, run } = await startHarness();
   server.zxid = 41;
