@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import fs from "node:fs";
 import { chmod, chown, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -33,6 +34,19 @@ for (const [mode, umask] of [
     );
   });
 }
+
+test("the new content is synced before it replaces the old", async (t) => {
+  const file = join(createTempDirectory(), "out");
+  await writeFile(file, "old");
+  const { fsync } = fs;
+  const contentsAtSync: string[] = [];
+  t.mock.method(fs, "fsync", (fd: number, callback: fs.NoParamCallback) => {
+    contentsAtSync.push(fs.readFileSync(file, "utf8"));
+    fsync(fd, callback);
+  });
+  await replaceFile(file, "new");
+  assert.equal(contentsAtSync[0], "old");
+});
 
 test("a file that root replaces keeps its owner and group", needsRoot(), async (t) => {
   const file = join(await directoryFor(t, 0), "out");

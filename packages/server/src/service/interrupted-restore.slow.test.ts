@@ -176,8 +176,9 @@ test("a shutdown at any step of a restore waits for it, or cancels it", async ()
     const oldTree = treeOf(bed);
     const { running } = bed;
     let count = 0;
+    let countAtStop: number | undefined;
     bed.disk.fault = () => {
-      if (count++ === step) void running.stop();
+      if (count++ === step) void running.stop().then(() => (countAtStop = count));
       return null;
     };
     const restored = restore(bed, upload.bytes).then(
@@ -185,6 +186,7 @@ test("a shutdown at any step of a restore waits for it, or cancels it", async ()
       () => oldTree,
     );
     const expected = await bed.clock.runUntil(restored);
+    assert.equal(countAtStop ?? count, count, `step ${step}: the restore used the disk after the server had stopped`);
     bed.disk.fault = () => null;
     isReached = count > step;
     await bed.restart();
