@@ -372,7 +372,7 @@ for (const { role, pick } of HEARTBEAT_SENDERS.slice(0, 2)) {
     const { read } = await slowReader(target, 20);
     target.ensemble.isolate(target.member);
     for (let reads = 0; target.member.role !== null; reads++) {
-      assert.ok(reads < 20, "the member stops serving after syncLimit");
+      assert.ok(reads < 12, "the member stops serving after syncLimit");
       read();
       await target.run(500);
     }

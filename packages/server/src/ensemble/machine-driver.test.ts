@@ -48,6 +48,27 @@ test("input that arrives during a long step between the timer and the tick is pr
   assert.deepEqual(outputs, ["start", "heartbeat", "packet", "tick"]);
 });
 
+test("long reads, which a client can repeat forever, do not postpone a tick", async () => {
+  const clock = new VirtualClock();
+  const outputs: string[] = [];
+  const machine = {
+    deadlineMs: 10,
+    step(input: string): string[] {
+      if (input === "tick") machine.deadlineMs = Number.POSITIVE_INFINITY;
+      return [input];
+    },
+  };
+  const perform = (output: string): void => void outputs.push(output);
+  const driver = new MachineDriver<string, string>({ machine, clock, tick: "tick", perform });
+  driver.input("start");
+  clock.setTimer(10, () => {
+    driver.interrupt("heartbeat", "read");
+    clock.defer(() => driver.input("next read"));
+  });
+  await clock.run(100);
+  assert.deepEqual(outputs, ["start", "heartbeat", "tick", "next read"]);
+});
+
 test("an input that has to wait is copied, and one that is processed at once is not", () => {
   const borrowed = Uint8Array.of(1);
   const outputs: { value: number | undefined; isCopy: boolean }[] = [];

@@ -18,7 +18,7 @@ import { closeSession, getChildren, multi, type Request } from "@vivarium/test-s
 import { IpProvider } from "../auth/ip-provider.ts";
 import { AuthRegistry } from "./acl/auth-registry.ts";
 import { Reads } from "./reads/reads.ts";
-import { localIpId, PrepareFixture } from "./testing/prepare-fixture.ts";
+import { digestProvider, localIpId, PrepareFixture } from "./testing/prepare-fixture.ts";
 import type { StepKind } from "./work-meter.ts";
 
 /** Each request has far fewer operations than `whileBusyCount`, but this many times that much work. */
@@ -135,4 +135,32 @@ test("the data that a client has written to a stats node is parsed once, and its
     assert.equal(mock.callCount(), 1);
     assert.equal(Buffer.from(nodes.data(nodes.findPath(quotaStatsPath("/q"))) ?? []).toString(), expected);
   }
+});
+
+test("the close of a session counts its ephemeral nodes that are not applied yet", (t) => {
+  const fixture = new PrepareFixture();
+  for (const path of paths) fixture.errorCodeOf(OpCode.create, { path, flags: CreateMode.EPHEMERAL });
+  const { mock } = t.mock.method(fixture.tree.txnWork, "add");
+  fixture.submit(closeSession.type, closeSession.record);
+  assert.ok(mock.callCount() >= NODES, `${mock.callCount()} units`);
+});
+
+test("an ACL check counts the identities that it compares", (t) => {
+  const ids = times(NODES, (i) => ({ scheme: "digest", id: `user${i}:hash` }));
+  const acl = ids.map((id) => ({ perms: Perms.READ, id }));
+  const { readWork } = new PrepareFixture().tree;
+  const { mock } = t.mock.method(readWork, "add");
+  assert.equal(new AuthRegistry([digestProvider]).checkACL(acl, Perms.READ, ids, readWork), true);
+  // One loop indexes the ACL, and one compares it.
+  assert.ok(mock.calls.reduce((sum, { arguments: [units = 1] }) => sum + units, 0) >= 2 * NODES);
+});
+
+test("the close of a session counts the ephemeral nodes that its transaction does not list", (t) => {
+  const fixture = new PrepareFixture();
+  const { txn } = fixture.submit(closeSession.type, closeSession.record);
+  const other = new PrepareFixture();
+  for (const path of paths) other.execute(OpCode.create, { path, flags: CreateMode.EPHEMERAL });
+  const { mock } = t.mock.method(other.tree.txnWork, "add");
+  other.tree.apply({ ...txn, header: { ...txn.header, zxid: NODES + 1 } });
+  assert.ok(mock.callCount() >= NODES, `${mock.callCount()} units`);
 });

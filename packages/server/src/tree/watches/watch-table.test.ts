@@ -211,6 +211,17 @@ test("nested recursive watches notify each watcher once, after any sequence of c
   fc.assert(property);
 });
 
+test("an event adds each watcher of nested watches to its recipients once", (t) => {
+  const table = new WatchTable();
+  const watcher = new RecordingWatcher(0);
+  for (let level = 1; level <= 30; level++)
+    table.addPersistent("/a".repeat(level), watcher, AddWatchMode.PERSISTENT_RECURSIVE);
+  const { mock } = t.mock.method(Set.prototype, "add");
+  table.trigger("/a".repeat(31), EventType.NodeDataChanged, 7, -1);
+  mock.restore();
+  assert.equal(mock.calls.filter(({ arguments: [added] }) => added === watcher).length, 1);
+});
+
 test("events do not visit a watcher again for each ancestor that it watches", () => {
   let checks = 0;
   const table = new WatchTable(0, new WorkMeter(() => checks++));
