@@ -9,7 +9,7 @@ import { clientSettings, configOf } from "./testing/secure-port.ts";
 
 const STEP_MS = 100;
 /** The server answers this handshake record with an alert. */
-const INVALID_HELLO = Buffer.from([0x16, 3, 3, 0, 8, ...Buffer.alloc(8)]);
+const INVALID_HELLO = Buffer.from([0x16, 3, 3, 0, 4, 1, 0, 0, 0]);
 const noop = (): void => {};
 
 test("after a handshake has taken much CPU time, the next one waits while the event loop continues", async (t) => {
