@@ -1,7 +1,9 @@
 /** Tests that a chain which takes OpenSSL long to process never reaches it, and that all other chains do. */
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createTempDirectory } from "@vivarium/test-support";
@@ -9,7 +11,7 @@ import fc from "fast-check";
 import { ChainFilter } from "./chain-filter.ts";
 import { type IssueOptions, issue, pemOf } from "./testing/certificates.ts";
 import { Tag, writeDer } from "./testing/der.ts";
-import { clientSettings, SecurePort, type Settings } from "./testing/secure-port.ts";
+import { clientSettings, echoFrom, SecurePort, type Settings } from "./testing/secure-port.ts";
 import { DATA_RECORD, HANDSHAKE_RECORD } from "./tls-records.ts";
 
 const sequence = (...parts: Uint8Array[]) => writeDer(Tag.sequence, ...parts);
@@ -106,6 +108,11 @@ const withLength = (bytes: Uint8Array) => Buffer.concat([Buffer.of(0, bytes.leng
 const message = (type: number, body: Uint8Array) => Buffer.concat([Buffer.of(type), withLength(body)]);
 const record = (type: number, body: Uint8Array) => Buffer.concat([Buffer.of(type, 3, 3), withLength(body).subarray(1)]);
 const HELLO = message(1, Buffer.alloc(100));
+/** It offers ECDHE-ECDSA-AES128-GCM-SHA256 with P-256 and SHA-256. */
+const TLS_12_HELLO = record(
+  HANDSHAKE_RECORD,
+  message(1, Buffer.from(`0303${"00".repeat(33)}0002c02b01000010000a000400020017000d000400020403`, "hex")),
+);
 const messagesWith = (certificate: Uint8Array) =>
   Buffer.concat([HELLO, message(11, withLength(withLength(certificate)))]);
 const flightWith = (certificate: Uint8Array) => record(HANDSHAKE_RECORD, messagesWith(certificate));
@@ -158,6 +165,37 @@ test("however records and reads split a costly chain, it is refused at its last 
     assert.ok(problems.every((problem) => problem === null));
   });
   fc.assert(property);
+});
+
+test("the oldest handshakes are closed if many stop after their chains, and finished ones do not count", async (t) => {
+  const ca = issue("ca", { isCa: true });
+  const client = issue("client", { issuer: ca, hosts: hosts(850, "example") });
+  const trustStore = join(createTempDirectory(), "ca.pem");
+  writeFileSync(trustStore, pemOf([], [ca]));
+  const port = await SecurePort.open({
+    ...clientSettings,
+    "ssl.trustStore.location": trustStore,
+    "ssl.maxHandshakeBytes": 20_000,
+  });
+  t.after(() => port.close());
+  const options = { key: pemOf([client]), cert: pemOf([client]), maxVersion: "TLSv1.2" };
+  const finished = port.connect(null, options);
+  await once(finished, "secureConnect");
+
+  const chain = message(11, withLength(withLength(client.certificate.raw)));
+  const chainRecords = [chain.subarray(0, 9000), chain.subarray(9000)].map((part) => record(HANDSHAKE_RECORD, part));
+  const stopAfterChain = async () => {
+    const socket = connect(port.port, "127.0.0.1").on("error", () => {});
+    t.after(() => socket.destroy());
+    socket.write(TLS_12_HELLO);
+    await once(socket, "data");
+    socket.write(Buffer.concat(chainRecords));
+    return new Promise((resolve) => socket.once("close", resolve));
+  };
+  await Promise.race(Array.from({ length: 50 }, stopAfterChain));
+  assert.equal(await echoFrom(port.connect(null, options)), "hello");
+  assert.equal(await echoFrom(finished), "hello");
+  assert.match(port.problems.join(), /did not finish its TLS handshake after its certificate chain/);
 });
 
 test("no corruption of a handshake causes an exception", () => {

@@ -40,6 +40,16 @@ export class ChainFilter {
   #messages = NO_BYTES;
   #decrypt: Decrypt | null = null;
   #hasPassed = false;
+  readonly #onPassed: (chainBytes: number) => void;
+
+  /** @param onPassed called just before OpenSSL gets the end of an acceptable chain */
+  constructor(onPassed: (chainBytes: number) => void = () => {}) {
+    this.#onPassed = onPassed;
+  }
+
+  get hasPassed(): boolean {
+    return this.#hasPassed;
+  }
 
   /** Accepts a "keylog" event. One has the key of the client's records, once OpenSSL has read a ClientHello of TLS 1.3. */
   readKeyLog(line: Buffer, secured: Pick<TLSSocket, "getCipher">): void {
@@ -93,6 +103,7 @@ export class ChainFilter {
     this.#decrypt = null;
     this.#records = NO_BYTES;
     this.#messages = NO_BYTES;
+    if (problem === null) this.#onPassed(message.length);
     return problem;
   }
 }

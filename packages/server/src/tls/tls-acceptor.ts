@@ -7,6 +7,7 @@ import { allowsRole } from "./certificate-checks.ts";
 import { isSameAuthority } from "./certificate-path.ts";
 import { ChainFilter } from "./chain-filter.ts";
 import { clientCertificateProblem, isValidForClientAuth } from "./client-certificate.ts";
+import { PendingChains } from "./pending-chains.ts";
 import type { TlsContext } from "./tls-context.ts";
 import { type TlsQueues, TlsTransport, type TlsTransportOptions } from "./tls-transport.ts";
 
@@ -54,6 +55,8 @@ const NO_TIMEOUT_MS = 2 ** 31 - 1;
 const BACKPRESSURE_LENGTH = 256;
 /** The time after which one accepted connection makes no further handshake continue. */
 const BACKPRESSURE_MS = 40;
+/** The chains of unfinished handshakes may take as many bytes as this many handshakes of the maximum size. */
+const PENDING_HANDSHAKES = 32;
 
 const systemClock = new NodeClock();
 // All ports of a thread share these, because they share its event loop.
@@ -85,12 +88,14 @@ export class TlsAcceptor {
     largeHandshakes: handshakeQueue(restOfLargeHandshakes),
     records: new InputQueue(systemClock),
   };
+  readonly #pendingChains: PendingChains;
   #context: TlsContext;
   /** The wall-clock time at which an intermediate CA in the trust store next becomes valid or expires. */
   #refreshAtMs: number;
 
   constructor(options: TlsAcceptorOptions) {
     this.#options = options;
+    this.#pendingChains = new PendingChains(PENDING_HANDSHAKES * options.handshakeLimit.bytes);
     this.#context = options.context();
     const nowMs = Date.now();
     this.#refreshAtMs = nextValidityChange(this.#context, nowMs);
@@ -117,17 +122,23 @@ export class TlsAcceptor {
   accept(socket: Socket, received: Uint8Array, callbacks: HandshakeCallbacks): void {
     const { handshakeLimit, maxWriteBytes, requestCert } = this.#options;
     // Bun and Deno do not use OpenSSL, and do not reveal the key of a handshake.
-    const filter = requestCert && javaScriptRuntime.isNode ? new ChainFilter() : null;
-    const onStart = () => callbacks.confine(() => this.#start({ socket, transport, filter }, callbacks));
-    const problemOf = (part: Uint8Array) => {
-      let problem: string | null = "an internal error in the handshake";
-      callbacks.confine(() => {
-        problem = filter?.problemOf(part) ?? null;
-      });
-      return problem;
-    };
-    const queues = this.#queues;
-    const transport = new TlsTransport({ socket, queues, handshakeLimit, maxWriteBytes, onStart, problemOf });
+    const isFiltered = requestCert && javaScriptRuntime.isNode;
+    const filter = isFiltered ? new ChainFilter((chainBytes) => this.#pendingChains.add(socket, chainBytes)) : null;
+    const transport: TlsTransport = new TlsTransport({
+      socket,
+      queues: this.#queues,
+      handshakeLimit,
+      maxWriteBytes,
+      onStart: () => callbacks.confine(() => this.#start({ socket, transport, filter }, callbacks)),
+      problemOf(part) {
+        let problem: string | null = "an internal error in the handshake";
+        callbacks.confine(() => {
+          problem = filter?.problemOf(part) ?? null;
+        });
+        return problem;
+      },
+      hasChain: () => filter?.hasPassed === true,
+    });
     transport.receive(received);
   }
 
@@ -143,6 +154,7 @@ export class TlsAcceptor {
     // Bun emits events on the server itself, not on an object that inherits from it, so a connection needs its own there.
     const server = javaScriptRuntime.isNode ? Object.create(this.#server) : this.#createServer(nowMs);
     injectConnection(server, { transport, filter }, (secured, error) => {
+      this.#pendingChains.delete(socket);
       // After the handshake, Node.js reports a corrupt record but leaves the socket open.
       secured.on("error", () => secured.destroy());
       const isTlsError = error?.code?.startsWith("ERR_SSL_") ?? false;

@@ -26,7 +26,7 @@ const record = (type: number, length: number) =>
 const records = (count: number, type: number, length: number) => Buffer.concat(Array(count).fill(record(type, length)));
 
 /** A transport on a socket that is not connected. Each queue has its own clock, so that a test decides which one runs. */
-function openTransport(problemOf = (): string | null => null) {
+function openTransport({ problemOf = (): string | null => null, hasChain = (): boolean => false } = {}) {
   const clocks = { handshakes: new VirtualClock(), large: new VirtualClock(), records: new VirtualClock() };
   const queues = {
     hellos: new InputQueue(clocks.handshakes),
@@ -36,7 +36,8 @@ function openTransport(problemOf = (): string | null => null) {
   };
   const seen = { starts: 0, bytes: 0, error: "" };
   const socket = new Socket().on("error", ({ message }) => (seen.error = message));
-  const transport = new TlsTransport({ socket, queues, handshakeLimit, onStart: () => seen.starts++, problemOf });
+  const onStart = () => seen.starts++;
+  const transport = new TlsTransport({ socket, queues, handshakeLimit, onStart, problemOf, hasChain });
   transport.on("data", ({ length }: Uint8Array) => (seen.bytes += length));
   return { clocks, queues, seen, socket, transport };
 }
@@ -61,8 +62,15 @@ test("a handshake waits for its turn, continues among the large ones, and ends a
   assert.match(seen.error, /more than 40960 bytes in its TLS handshake/);
 });
 
+test("the rest of a large handshake does not wait among the large ones, while OpenSSL holds its chain", async () => {
+  const { clocks, seen, socket } = openTransport({ hasChain: () => true });
+  socket.push(record(HANDSHAKE_RECORD, 12_000));
+  await clocks.handshakes.run(0);
+  assert.equal(seen.bytes, 12_005);
+});
+
 test("a part of a handshake that has a problem does not reach OpenSSL", async () => {
-  const { clocks, seen, socket } = openTransport(() => "a problem");
+  const { clocks, seen, socket } = openTransport({ problemOf: () => "a problem" });
   socket.push(record(HANDSHAKE_RECORD, 2000));
   await clocks.handshakes.run(0);
   assert.deepEqual(seen, { starts: 1, bytes: 0, error: "a problem" });

@@ -63,6 +63,8 @@ export interface TlsTransportOptions {
   onStart(): void;
   /** Sees each part of the handshake before OpenSSL does. Returns the reason to close the connection instead, or null. */
   problemOf(part: Uint8Array): string | null;
+  /** Whether OpenSSL has the peer's certificate chain. The rest of the handshake then does not wait among the large ones. */
+  hasChain(): boolean;
 }
 
 /**
@@ -139,7 +141,7 @@ export class TlsTransport extends Duplex implements InputReader {
   get queue(): InputQueue {
     const { hellos, handshakes, largeHandshakes, records } = this.#options.queues;
     if (this.#secured !== null) return records;
-    if (this.#handshakeBytes >= LARGE_HANDSHAKE_BYTES) return largeHandshakes;
+    if (this.#handshakeBytes >= LARGE_HANDSHAKE_BYTES && !this.#options.hasChain()) return largeHandshakes;
     return this.#hasAnswered ? handshakes : hellos;
   }
 
