@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { EventEmitter, once } from "node:events";
-import type { IncomingMessage, RequestListener, Server } from "node:http";
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { needsLinux, slowSteps, stepsPerAccept } from "@vivarium/test-support";
@@ -245,4 +245,27 @@ test("a body of one-byte chunks is parsed over many turns", async (t) => {
   assert.match(`${await once(socket, "data")}`, /20000$/);
   // The parser gets 1 KiB at a time.
   assert.ok(steps.mostPerTurn < 400, `${steps.mostPerTurn} chunks in one turn`);
+});
+
+test("pipelined requests whose previous responses end together start over many turns", async (t) => {
+  const count = 40;
+  const steps = slowSteps(t, 2);
+  const firstResponses: ServerResponse[] = [];
+  let started = 0;
+  const handle: RequestListener = (_, response) => {
+    if (++started <= count) firstResponses.push(response);
+    else steps.take();
+  };
+  const first = await connectTo(t, handle, { maxConnections: count, maxConnectionsOf: () => count });
+  await once(first, "connect");
+  const others = Array.from({ length: count - 1 }, () => connect(first.remotePort ?? 0, "127.0.0.1"));
+  for (const socket of [first, ...others])
+    socket
+      .on("error", () => {})
+      .resume()
+      .write(REQUEST.repeat(2));
+  while (started < count) await yieldToEventLoop();
+  for (const response of firstResponses) response.end();
+  while (started < 2 * count) await yieldToEventLoop();
+  assert.ok(steps.mostPerTurn < count / 2, `${steps.mostPerTurn} requests started in one turn`);
 });
