@@ -3,6 +3,7 @@
  * durable zxid.
  */
 import assert from "node:assert/strict";
+import fs from "node:fs";
 import { cp, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -217,4 +218,19 @@ test("log repair in a separate dataLogDir overrides the copy of the watermark in
   await zeroedSector(dataLogDir);
   assert.match(await log("repair", join(dataLogDir, "version-2", LAST_LOG), "--yes"), /^0 /);
   assert.equal(await withStorage({ dataDir, dataLogDir }, async (_, tree) => tree.lastProcessedZxid), makeZxid(1, 5));
+});
+
+test("log repair syncs its copy of the original before it replaces the log", needsPosix("inodes"), async (t) => {
+  const dataDir = await createMemberData();
+  await zeroedSector(dataDir);
+  const file = join(dataDir, "version-2", LAST_LOG);
+  const original = fs.statSync(file).ino;
+  const syncedBeforeReplacement: number[] = [];
+  const { fdatasync } = fs;
+  t.mock.method(fs, "fdatasync", (fd: number, callback: fs.NoParamCallback) => {
+    if (fs.statSync(file).ino === original) syncedBeforeReplacement.push(fs.fstatSync(fd).ino);
+    fdatasync(fd, callback);
+  });
+  assert.match(await log("repair", file, "--yes"), /^0 /);
+  assert.ok(syncedBeforeReplacement.includes(fs.statSync(`${file}.before-repair`).ino));
 });

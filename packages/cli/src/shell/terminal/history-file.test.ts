@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { stat } from "node:fs/promises";
-import { join } from "node:path";
+import { link, mkdir, readFile, stat, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { createTempDirectory, needsPosix } from "@vivarium/test-support";
 import { HistoryFile } from "./history-file.ts";
@@ -20,4 +20,17 @@ test("only its owner can access the history file", needsPosix("file modes"), asy
   history.add("ls /");
   await history.written;
   assert.equal((await stat(join(stateDir, "vivarium", "shell-history"))).mode & 0o777, 0o600);
+});
+
+test("a long history is trimmed in a new file, so that a crash cannot truncate it", needsPosix("links"), async () => {
+  const stateDir = createTempDirectory();
+  const [file, oldFile] = [join(stateDir, "vivarium", "shell-history"), join(stateDir, "old")];
+  const lines = Array.from({ length: 2001 }, (_, at) => `get /${at}\n`);
+  await mkdir(dirname(file));
+  await writeFile(file, lines.join(""), { mode: 0o600 });
+  await link(file, oldFile);
+  await new HistoryFile({ XDG_STATE_HOME: stateDir }).read();
+  assert.equal(await readFile(file, "utf8"), lines.slice(-1000).join(""));
+  assert.equal(await readFile(oldFile, "utf8"), lines.join(""));
+  assert.equal((await stat(file)).mode & 0o777, 0o600);
 });
