@@ -32,3 +32,14 @@ for (const [family, addresses, maxBits] of [
     fc.assert(property, { numRuns: 2000 });
   });
 }
+
+for (const [zeros, isValid] of [
+  [8, true],
+  [9, false],
+] as const) {
+  test(`a number of ${zeros + 1} digits is ${isValid ? "valid" : "invalid, which bounds the time for one entry"}`, () => {
+    const number = `${"0".repeat(zeros)}8`;
+    for (const text of [`10.0.0.${number}`, `10.0.0.0/${number}`])
+      assert.equal(new IpNetwork().parse(text), isValid, text);
+  });
+}
