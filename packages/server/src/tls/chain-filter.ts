@@ -18,7 +18,7 @@ const SUITES: Readonly<Record<string, { cipher: string; keyBytes: number; tagByt
   TLS_AES_128_CCM_8_SHA256: { cipher: "aes-128-ccm", keyBytes: 16, tagBytes: 8, hash: "sha256" },
 };
 
-const UNDECRYPTABLE = "a record of its TLS handshake cannot be decrypted";
+const CANNOT_DECRYPT = "a record of its TLS handshake cannot be decrypted";
 const MALFORMED = "it did not answer the request for a certificate with a valid Certificate message";
 
 /** Returns the plaintext of the client's next record, or null if the record is not authentic. */
@@ -55,7 +55,7 @@ export class ChainFilter {
   readKeyLog(line: Buffer, secured: Pick<TLSSocket, "getCipher">): void {
     const [label, , secret = ""] = line.toString().trim().split(" ");
     if (label !== "CLIENT_HANDSHAKE_TRAFFIC_SECRET") return;
-    this.#decrypt = decryptorFor(secured.getCipher().standardName, Buffer.from(secret, "hex"));
+    this.#decrypt = decryptionFor(secured.getCipher().standardName, Buffer.from(secret, "hex"));
   }
 
   /** Reads the next bytes of the client, which are borrowed. Returns the reason why OpenSSL must not get them, or null. */
@@ -77,7 +77,7 @@ export class ChainFilter {
     if (record[0] === HANDSHAKE_RECORD) return this.#readMessages(record.subarray(RECORD_HEADER_BYTES));
     if (record[0] !== DATA_RECORD) return null;
     const plaintext = this.#decrypt?.(record) ?? null;
-    if (plaintext === null) return UNDECRYPTABLE;
+    if (plaintext === null) return CANNOT_DECRYPT;
     // The real type follows the content, and may be padded with zeros (RFC 8446, section 5.2).
     const typeOffset = plaintext.findLastIndex((byte) => byte !== 0);
     return plaintext[typeOffset] === HANDSHAKE_RECORD ? this.#readMessages(plaintext.subarray(0, typeOffset)) : null;
@@ -124,7 +124,7 @@ function certificatesIn(message: Buffer, { isTls13 }: { isTls13: boolean }): Buf
 }
 
 /** Follows RFC 8446, sections 5.2, 5.3 and 7.3. */
-function decryptorFor(suiteName: string, secret: Buffer): Decrypt {
+function decryptionFor(suiteName: string, secret: Buffer): Decrypt {
   const suite = SUITES[suiteName];
   if (suite === undefined) return () => null;
   const { cipher, keyBytes, tagBytes, hash } = suite;

@@ -39,7 +39,7 @@ function chainOf(certificates: readonly Fields[], namedCurve = "P-256"): Chain {
   const own = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const ca = generateKeyPairSync("ec", { namedCurve });
   const ecdsaWithSha256 = sequence(oid("2a8648ce3d040302"));
-  const pems = certificates.map(({ issuer, publicKey, extension = "" }, level) => {
+  const encoded = certificates.map(({ issuer, publicKey, extension = "" }, level) => {
     const content = sequence(
       der(0xa0, der(0x02, "02")),
       der(0x02, "01"),
@@ -54,7 +54,7 @@ function chainOf(certificates: readonly Fields[], namedCurve = "P-256"): Chain {
     const lines = certificate.toString("base64").replace(/.{1,64}/g, "$&\n");
     return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`;
   });
-  return { key: own.privateKey.export({ format: "pem", type: "pkcs8" }), cert: pems.join("") };
+  return { key: own.privateKey.export({ format: "pem", type: "pkcs8" }), cert: encoded.join("") };
 }
 
 /** Returns a chain with this many CAs, on the named curve whose signatures are slowest to verify. */
