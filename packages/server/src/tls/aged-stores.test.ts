@@ -237,7 +237,11 @@ test("the migration check reports what Java accepts and this server does not, on
 
 for (const [kilobytes, settings, expected] of [
   [12, {}, /^$/],
-  [15, {}, /refuse CN=leaf, because its handshake has about \d+ bytes, .* raise ssl\.quorum\.maxHandshakeBytes\.$/],
+  [
+    15,
+    {},
+    /refuse CN=leaf, because its handshake has about \d+ bytes, .* raise ssl\.quorum\.maxHandshakeBytes on every member\.$/,
+  ],
   [15, { "ssl.quorum.maxHandshakeBytes": 32_768 }, /^$/],
   [15, { "ssl.quorum.clientAuth": "none" }, /^$/],
 ] as const) {

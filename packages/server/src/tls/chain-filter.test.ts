@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import tls, { type TlsOptions } from "node:tls";
 import { createTempDirectory } from "@vivarium/test-support";
 import fc from "fast-check";
 import { ChainFilter } from "./chain-filter.ts";
@@ -103,6 +105,25 @@ test("a chain is read after the server has asked for a second ClientHello", asyn
 test("a chain is read if a certificate is optional", async (t) => {
   assert.match(await present(t, COSTLY, {}, { "ssl.clientAuth": "want" }), /explicit curve/);
 });
+
+const compression = "getCertificateCompressionAlgorithms" in tls ? {} : { skip: "this Node.js cannot compress chains" };
+
+test(
+  "a client is not invited to compress its chain, even if OpenSSL would do that by default",
+  compression,
+  async (t) => {
+    const { createServer } = tls;
+    const options = { certificateCompression: ["zlib"] };
+    const { mock } = t.mock.method(tls, "createServer", (given: TlsOptions) => createServer({ ...given, ...options }));
+    syncBuiltinESMExports();
+    t.after(() => {
+      mock.restore();
+      syncBuiltinESMExports();
+    });
+    assert.equal(await present(t, { leaf: { hosts: hosts(100, "example") } }, options, { ioThreads: 0 }), "hello");
+    assert.equal(mock.callCount(), 1);
+  },
+);
 
 const withLength = (bytes: Uint8Array) => Buffer.concat([Buffer.of(0, bytes.length >> 8, bytes.length), bytes]);
 const message = (type: number, body: Uint8Array) => Buffer.concat([Buffer.of(type), withLength(body)]);

@@ -9,6 +9,7 @@ export { type ClientTlsOptions, openClientTls } from "./client-tls.ts";
 export { Https } from "./https.ts";
 export { checkMemberCertificates } from "./member-certificates.ts";
 export { type HandshakeConfig, type OpenHandshakesOptions, openHandshakes } from "./open-handshakes.ts";
+export { refusedChains } from "./refused-chains.ts";
 export { selfSigned } from "./self-signed.ts";
 export { checkStrictness, storesOf } from "./strictness.ts";
 export { loadContext } from "./tls-context.ts";

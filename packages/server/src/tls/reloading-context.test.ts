@@ -99,6 +99,21 @@ test("a renewal without clientAuth is loaded with one warning, and reported unti
   context.close();
 });
 
+test("a renewal with a chain that members would refuse is loaded with a warning", async () => {
+  const file = join(root, "long.pem");
+  writeFileSync(file, pemOf([issue("first")]));
+  const { clock, poll } = pollingClock();
+  const { logger, records } = collectLogs();
+  const { peerTls } = configOf({ "ssl.quorum.keyStore.location": file });
+  const files = { settings: peerTls, prefix: "ssl.quorum.", file: undefined };
+  const context = await ReloadingContext.open({ files, reload: true, uses: ["quorum_client"], clock, logger });
+  writeFileSync(file, pemOf([issue("long", { hosts: Array(200).fill("h".repeat(98)) })]));
+  await poll();
+  context.close();
+  const problems = records.filter(({ level }) => level === "warn").map(({ fields }) => fields["problem"]);
+  assert.match(problems.join(), /^Vivarium members refuse CN=long, .* raise ssl\.quorum\.maxHandshakeBytes/);
+});
+
 for (const [location, keyPath, error] of [
   ["ca.pem", "missing.key", /keyStore\.keyPath.*missing\.key cannot be used/],
   ["ca.pem", "server.p12", /keyStore\.keyPath.*contains no private key in PEM format/],

@@ -3,6 +3,7 @@ import { errorMessage } from "@vivarium/core/base";
 import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
 import { CERTIFICATE_USES, type CertificateUse, missingUsages } from "./certificate-usage.ts";
 import { MemberStatuses } from "./member-statuses.ts";
+import { refusedChains } from "./refused-chains.ts";
 import { RevocationChecker } from "./revocation-checker.ts";
 import { filesOf, loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
 
@@ -148,6 +149,10 @@ export class ReloadingContext {
     for (const { validTo } of new Set(chains.map(([leaf]) => leaf))) {
       if (Date.parse(validTo) < clock.wallMs())
         logger.warn("this server's TLS certificate has expired, and peers will reject it: renew it", { validTo });
+    }
+    for (const problem of refusedChains(this.#current, files, uses)) {
+      const fields = { setting: `${files.prefix}keyStore.location`, problem };
+      logger.warn("other members will refuse this server's TLS certificate, so the next election can fail", fields);
     }
     const missing = missingUsages(this.#current, uses);
     this.#missingUses = missing.map(({ use }) => use);

@@ -2,12 +2,8 @@
 import { ConfigError, formatProblem, type ServerConfig } from "../config/index.ts";
 import { hasWeakKey, isSignedBy, isValidAt, nameOf, weakHashOf } from "./certificate-checks.ts";
 import { type CertificateUse, missingUsages, quorumUses } from "./certificate-usage.ts";
-import { chainCostProblem } from "./chain-cost.ts";
+import { refusedChains } from "./refused-chains.ts";
 import { loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
-import { handshakeLimitOf } from "./tls-transport.ts";
-
-/** The size of a client's handshake without its chain: a ClientHello with a post-quantum key, and an RSA signature. */
-const OTHER_HANDSHAKE_BYTES = 2500;
 
 export interface Strictness {
   /** Findings that would stop the server or make peers reject it, as complete sentences. */
@@ -42,7 +38,8 @@ export async function checkStrictness(config: ServerConfig): Promise<Strictness>
     try {
       const context = await loadContext(side);
       inspect(context, side.prefix, found);
-      if (side.uses.includes("quorum_client")) found.problems.push(...refusedChains(context, side));
+      for (const problem of refusedChains(context, side, side.uses))
+        found.problems.push(`${side.prefix}keyStore.location: ${problem}.`);
       for (const { use, problem, consequence, isOnlyForJava } of missingUsages(context, side.uses)) {
         // A migration changes how members verify a certificate, but not how clients do.
         const findings = use.startsWith("quorum_") && !isOnlyForJava ? found.problems : found.notes;
@@ -54,21 +51,6 @@ export async function checkStrictness(config: ServerConfig): Promise<Strictness>
     }
   }
   return found;
-}
-
-/** Describes the chains that other members with the same settings would refuse before they verify them. */
-function refusedChains({ chains }: TlsContext, files: TlsFiles): string[] {
-  const { bytes, setting } = handshakeLimitOf(files);
-  return chains.client.flatMap((chain) => {
-    const certificates = chain.map(({ raw }) => raw);
-    const neededBytes = certificates.reduce((sum, { length }) => sum + length, OTHER_HANDSHAKE_BYTES);
-    const problem =
-      neededBytes > bytes
-        ? `its handshake has about ${neededBytes} bytes, but the limit is ${bytes}: raise ${setting}`
-        : chainCostProblem(certificates);
-    if (problem === null) return [];
-    return `${files.prefix}keyStore.location: Vivarium members refuse ${nameOf(chain[0])}, because ${problem}.`;
-  });
 }
 
 function inspect(

@@ -57,6 +57,11 @@ const BACKPRESSURE_LENGTH = 256;
 const BACKPRESSURE_MS = 40;
 /** The chains of unfinished handshakes may take as many bytes as this many handshakes of the maximum size. */
 const PENDING_HANDSHAKES = 32;
+/**
+ * OpenSSL's `SSL_OP_NO_RX_CERTIFICATE_COMPRESSION`, for which Node.js has no constant. If Node.js is built with the system's
+ * OpenSSL, it may invite clients to compress their chains (RFC 8879), which would evade the limit and the `ChainFilter`.
+ */
+const NO_COMPRESSED_CHAINS = 2 ** 33;
 
 const systemClock = new NodeClock();
 // All ports of a thread share these, because they share its event loop.
@@ -239,7 +244,9 @@ function serverOptions({ options, trusted }: TlsContext, nowMs: number): SecureC
       ? asTrustAnchor(certificate)
       : certificate.toString();
   });
-  return { ...options, ...(ca.length > 0 && { ca }), honorCipherOrder: false };
+  // Not `|`, which has 32 bits. For the same reason, Node.js would lose this option with `honorCipherOrder`.
+  const secureOptions = (options.secureOptions ?? 0) + (javaScriptRuntime.isNode ? NO_COMPRESSED_CHAINS : 0);
+  return { ...options, ...(ca.length > 0 && { ca }), secureOptions, honorCipherOrder: false };
 }
 
 const isIntermediate = (certificate: X509Certificate): boolean =>

@@ -5,6 +5,14 @@ import type { ServerInfo } from "./query-servers.ts";
 
 const METRIC_SUFFIX = "_tls_usage_missing";
 
+const REFUSED_CHAIN = {
+  kind: "configuration",
+  severity: "warning",
+  cause:
+    "Other members refuse the quorum's certificate chain, so the next election can leave the ensemble without a quorum.",
+  remedy: "Correct that before you restart any server.",
+} as const;
+
 function findingOf(where: string, missing: { usage: string; consequence: string; problem: string }): Finding {
   const { usage, consequence, problem } = missing;
   return {
@@ -22,12 +30,15 @@ export async function examineStoredUsages(config: ServerConfig, file: string): P
   const findings: Finding[] = [];
   const notes: string[] = [];
   if (config.clientTls.keyStore === undefined && config.peerTls.keyStore === undefined) return { findings, notes };
-  const { loadContext, missingUsages, storesOf } = await import("@vivarium/server/internal/tls");
+  const { loadContext, missingUsages, refusedChains, storesOf } = await import("@vivarium/server/internal/tls");
   for (const store of storesOf(config).filter(({ settings }) => settings.keyStore !== undefined)) {
     const setting = `${store.prefix}keyStore.location`;
     try {
-      for (const missing of missingUsages(await loadContext(store), store.uses))
+      const context = await loadContext(store);
+      for (const missing of missingUsages(context, store.uses))
         findings.push(findingOf(file, { ...missing, problem: `${setting}: ${missing.problem}.` }));
+      for (const problem of refusedChains(context, store, store.uses))
+        findings.push({ ...REFUSED_CHAIN, where: file, evidence: [`${setting}: ${problem}.`] });
     } catch (error) {
       // The file may be a copy from another machine, and a key is often readable only by the server's user.
       if (!(error instanceof ConfigError)) throw error;

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { cp, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { buffer, number, ustring } from "@vivarium/core/jute";
 import { OPEN_ACL_UNSAFE, type SnapshotSource, StatPersisted } from "@vivarium/core/protocol";
 import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
@@ -140,6 +141,12 @@ test("configuration files are checked individually and compared with each other"
     "autopurge-disabled",
     "configuration",
   ]);
+  const keyStore = fileURLToPath(new URL("../../../../server/src/tls/testdata/explicit-curve.pem", import.meta.url));
+  const stores = ["keyStore", "trustStore"].map(
+    (store) => `ssl.quorum.${store}.location=${escapeBackslashes(keyStore)}`,
+  );
+  const refused = await examine(await write("refused-1", ...members, "sslQuorum=true", ...stores));
+  assert.match(refused.text, /Vivarium members refuse CN=explicit-curve/);
   const wrong = await examine(await write("wrong-1", "tickTime=soon"));
   assert.deepEqual([wrong.code, wrong.kinds], [1, ["configuration"]]);
 });

@@ -45,6 +45,9 @@ self_signed untrusted "/CN=untrusted"
 cat "$work/untrusted.key" "$work/untrusted.crt" > untrusted.pem
 self_signed server-auth "/CN=server-auth" extendedKeyUsage=serverAuth
 cat "$work/server-auth.key" "$work/server-auth.crt" > server-auth.pem
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:explicit -nodes -subj /CN=explicit-curve \
+  -days 36500 -keyout "$work/explicit-curve.key" -out "$work/explicit-curve.crt"
+cat "$work/explicit-curve.key" "$work/explicit-curve.crt" > explicit-curve.pem
 signed server "/O=Example/CN=server" "DNS:localhost,IP:127.0.0.1"
 signed elsewhere "/O=Example/CN=elsewhere" "DNS:elsewhere.example"
 signed bob "/DC=org/O=Example/CN=bob" "URI:spiffe://example.org/bob,DNS:bob.example,email:bob@example.org,IP:10.0.0.7,IP:2001:db8::1"
