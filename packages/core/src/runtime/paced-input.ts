@@ -77,6 +77,12 @@ export class PacedInput {
     this.#queue.push(this.#address, this.#step);
   }
 
+  /** Like `wake`, but the next part does not wait for its turn. The caller must bound the work that skips the queue. */
+  readNow(): void {
+    this.#queue?.delete(this.#address, this.#step);
+    this.#step();
+  }
+
   /** Discards the unread input and all that follows. */
   close(): void {
     this.#state = "closed";

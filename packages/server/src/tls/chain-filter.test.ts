@@ -188,9 +188,9 @@ test("however records and reads split a costly chain, it is refused at its last 
   fc.assert(property);
 });
 
-test("the oldest handshakes are closed if many stop after their chains, and finished ones do not count", async (t) => {
+test("handshakes are closed if many stop after their chains, and finished ones do not count", async (t) => {
   const ca = issue("ca", { isCa: true });
-  const client = issue("client", { issuer: ca, hosts: hosts(850, "example") });
+  const client = issue("client", { issuer: ca, hosts: hosts(1000, "example") });
   const trustStore = join(createTempDirectory(), "ca.pem");
   writeFileSync(trustStore, pemOf([], [ca]));
   const port = await SecurePort.open({
@@ -213,10 +213,10 @@ test("the oldest handshakes are closed if many stop after their chains, and fini
     socket.write(Buffer.concat(chainRecords));
     return new Promise((resolve) => socket.once("close", resolve));
   };
-  await Promise.race(Array.from({ length: 50 }, stopAfterChain));
+  await Promise.race(Array.from({ length: 95 }, stopAfterChain));
   assert.equal(await echoFrom(port.connect(null, options)), "hello");
   assert.equal(await echoFrom(finished), "hello");
-  assert.match(port.problems.join(), /did not finish its TLS handshake after its certificate chain/);
+  assert.match(port.problems.join(), /did not finish its large TLS handshake/);
 });
 
 test("no corruption of a handshake causes an exception", () => {

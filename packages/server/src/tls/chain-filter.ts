@@ -40,12 +40,6 @@ export class ChainFilter {
   #messages = NO_BYTES;
   #decrypt: Decrypt | null = null;
   #hasPassed = false;
-  readonly #onPassed: (chainBytes: number) => void;
-
-  /** @param onPassed called just before OpenSSL gets the end of an acceptable chain */
-  constructor(onPassed: (chainBytes: number) => void = () => {}) {
-    this.#onPassed = onPassed;
-  }
 
   get hasPassed(): boolean {
     return this.#hasPassed;
@@ -103,7 +97,6 @@ export class ChainFilter {
     this.#decrypt = null;
     this.#records = NO_BYTES;
     this.#messages = NO_BYTES;
-    if (problem === null) this.#onPassed(message.length);
     return problem;
   }
 }

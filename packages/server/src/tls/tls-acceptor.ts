@@ -7,7 +7,7 @@ import { allowsRole } from "./certificate-checks.ts";
 import { isSameAuthority } from "./certificate-path.ts";
 import { ChainFilter } from "./chain-filter.ts";
 import { clientCertificateProblem, isValidForClientAuth } from "./client-certificate.ts";
-import { PendingChains } from "./pending-chains.ts";
+import { HandshakeMemory } from "./handshake-memory.ts";
 import type { TlsContext } from "./tls-context.ts";
 import { type TlsQueues, TlsTransport, type TlsTransportOptions } from "./tls-transport.ts";
 
@@ -55,8 +55,8 @@ const NO_TIMEOUT_MS = 2 ** 31 - 1;
 const BACKPRESSURE_LENGTH = 256;
 /** The time after which one accepted connection makes no further handshake continue. */
 const BACKPRESSURE_MS = 40;
-/** The chains of unfinished handshakes may take as many bytes as this many handshakes of the maximum size. */
-const PENDING_HANDSHAKES = 32;
+/** What OpenSSL has decoded of unfinished handshakes may be as large as this many handshakes of the maximum size. */
+const DECODED_HANDSHAKES = 64;
 /**
  * OpenSSL's `SSL_OP_NO_RX_CERTIFICATE_COMPRESSION`, for which Node.js has no constant. If Node.js is built with the system's
  * OpenSSL, it may invite clients to compress their chains (RFC 8879), which would evade the limit and the `ChainFilter`.
@@ -93,14 +93,14 @@ export class TlsAcceptor {
     largeHandshakes: handshakeQueue(restOfLargeHandshakes),
     records: new InputQueue(systemClock),
   };
-  readonly #pendingChains: PendingChains;
+  readonly #memory: HandshakeMemory;
   #context: TlsContext;
   /** The wall-clock time at which an intermediate CA in the trust store next becomes valid or expires. */
   #refreshAtMs: number;
 
   constructor(options: TlsAcceptorOptions) {
     this.#options = options;
-    this.#pendingChains = new PendingChains(PENDING_HANDSHAKES * options.handshakeLimit.bytes);
+    this.#memory = new HandshakeMemory(DECODED_HANDSHAKES * options.handshakeLimit.bytes);
     this.#context = options.context();
     const nowMs = Date.now();
     this.#refreshAtMs = nextValidityChange(this.#context, nowMs);
@@ -127,12 +127,12 @@ export class TlsAcceptor {
   accept(socket: Socket, received: Uint8Array, callbacks: HandshakeCallbacks): void {
     const { handshakeLimit, maxWriteBytes, requestCert } = this.#options;
     // Bun and Deno do not use OpenSSL, and do not reveal the key of a handshake.
-    const isFiltered = requestCert && javaScriptRuntime.isNode;
-    const filter = isFiltered ? new ChainFilter((chainBytes) => this.#pendingChains.add(socket, chainBytes)) : null;
+    const filter = requestCert && javaScriptRuntime.isNode ? new ChainFilter() : null;
     const transport: TlsTransport = new TlsTransport({
       socket,
       queues: this.#queues,
       handshakeLimit,
+      memory: this.#memory,
       maxWriteBytes,
       onStart: () => callbacks.confine(() => this.#start({ socket, transport, filter }, callbacks)),
       problemOf(part) {
@@ -159,7 +159,6 @@ export class TlsAcceptor {
     // Bun emits events on the server itself, not on an object that inherits from it, so a connection needs its own there.
     const server = javaScriptRuntime.isNode ? Object.create(this.#server) : this.#createServer(nowMs);
     injectConnection(server, { transport, filter }, (secured, error) => {
-      this.#pendingChains.delete(socket);
       // After the handshake, Node.js reports a corrupt record but leaves the socket open.
       secured.on("error", () => secured.destroy());
       const isTlsError = error?.code?.startsWith("ERR_SSL_") ?? false;

@@ -5,11 +5,12 @@ import { writeFileSync } from "node:fs";
 import { Socket } from "node:net";
 import { join } from "node:path";
 import { Duplex } from "node:stream";
-import { type TestContext, test } from "node:test";
+import { mock, type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
 import { type Connection, InputQueue, silentLogger, VirtualClock } from "@vivarium/core/runtime";
 import { createTempDirectory, FakeConnection, slowSteps } from "@vivarium/test-support";
+import { HandshakeMemory } from "./handshake-memory.ts";
 import { openHandshakes } from "./open-handshakes.ts";
 import { issue, pemOf } from "./testing/certificates.ts";
 import { clientSettings, configOf, SecurePort, type Settings } from "./testing/secure-port.ts";
@@ -26,7 +27,11 @@ const record = (type: number, length: number) =>
 const records = (count: number, type: number, length: number) => Buffer.concat(Array(count).fill(record(type, length)));
 
 /** A transport on a socket that is not connected. Each queue has its own clock, so that a test decides which one runs. */
-function openTransport({ problemOf = (): string | null => null, hasChain = (): boolean => false } = {}) {
+function openTransport({
+  problemOf = (): string | null => null,
+  hasChain = (): boolean => false,
+  memory = new HandshakeMemory(1 << 20),
+} = {}) {
   const clocks = { handshakes: new VirtualClock(), large: new VirtualClock(), records: new VirtualClock() };
   const queues = {
     hellos: new InputQueue(clocks.handshakes),
@@ -37,7 +42,7 @@ function openTransport({ problemOf = (): string | null => null, hasChain = (): b
   const seen = { starts: 0, bytes: 0, error: "" };
   const socket = new Socket().on("error", ({ message }) => (seen.error = message));
   const onStart = () => seen.starts++;
-  const transport = new TlsTransport({ socket, queues, handshakeLimit, onStart, problemOf, hasChain });
+  const transport = new TlsTransport({ socket, queues, handshakeLimit, memory, onStart, problemOf, hasChain });
   transport.on("data", ({ length }: Uint8Array) => (seen.bytes += length));
   return { clocks, queues, seen, socket, transport };
 }
@@ -62,12 +67,39 @@ test("a handshake waits for its turn, continues among the large ones, and ends a
   assert.match(seen.error, /more than 40960 bytes in its TLS handshake/);
 });
 
-test("the rest of a large handshake does not wait among the large ones, while OpenSSL holds its chain", async () => {
-  const { clocks, seen, socket } = openTransport({ hasChain: () => true });
+test("once OpenSSL has decoded a chain, the rest of its handshake waits in no queue", async () => {
+  const { queues, seen, socket } = openTransport({ hasChain: () => true });
   socket.push(record(HANDSHAKE_RECORD, 12_000));
-  await clocks.handshakes.run(0);
+  queues.hellos.forceNext();
+  await nextTurn();
   assert.equal(seen.bytes, 12_005);
 });
+
+for (const [outcome, expected] of [
+  ["waits", /did not finish its large TLS handshake/],
+  ["has finished", /^$/],
+  ["has been closed", /^$/],
+] as const) {
+  test(`a large ClientHello ${outcome === "waits" ? "counts" : "does not count"} as memory if its handshake ${outcome}`, async () => {
+    const memory = new HandshakeMemory(6 << 10);
+    const answerHello = async () => {
+      const opened = openTransport({ memory });
+      opened.socket.write = () => true;
+      opened.socket.push(record(HANDSHAKE_RECORD, 7000));
+      await opened.clocks.handshakes.run(0);
+      opened.transport.write(Buffer.alloc(100));
+      return opened;
+    };
+    const first = await answerHello();
+    if (outcome === "has finished") first.transport.onSecure(new Socket());
+    if (outcome === "has been closed") first.transport.destroy();
+    const evict = mock.method(first.transport, "evict");
+    await answerHello();
+    await nextTurn();
+    assert.match(first.seen.error, expected);
+    assert.equal(evict.mock.callCount(), outcome === "waits" ? 1 : 0);
+  });
+}
 
 test("a part of a handshake that has a problem does not reach OpenSSL", async () => {
   const { clocks, seen, socket } = openTransport({ problemOf: () => "a problem" });

@@ -8,6 +8,7 @@ import {
   PacedInput,
   yieldToEventLoop,
 } from "@vivarium/core/runtime";
+import type { HandshakeMemory, UnfinishedHandshake } from "./handshake-memory.ts";
 import { limitWrites } from "./limit-writes.ts";
 import type { TlsFiles } from "./tls-context.ts";
 import { HANDSHAKE_RECORD, RecordScanner } from "./tls-records.ts";
@@ -27,6 +28,7 @@ const FREED_OUTPUT_BYTES = 4 << 10;
 
 const tooLarge = ({ bytes, setting }: HandshakeLimit) =>
   `it sent more than ${bytes} bytes in its TLS handshake: give it a shorter certificate chain, or raise ${setting}`;
+const EVICTED = "it did not finish its large TLS handshake, while many others were waiting";
 const RENEGOTIATES = "it keeps trying to renegotiate TLS, which this server does not allow";
 
 type Callback = (error?: Error | null) => void;
@@ -57,13 +59,14 @@ export interface TlsTransportOptions {
   readonly socket: Socket;
   readonly queues: TlsQueues;
   readonly handshakeLimit: HandshakeLimit;
+  readonly memory: HandshakeMemory;
   /** The most output that is encrypted at once, and sent in one event-loop turn. Default 64 KiB. */
   readonly maxWriteBytes?: number | undefined;
   /** Creates the TLS socket on this transport. Called when the handshake's turn has come. */
   onStart(): void;
   /** Sees each part of the handshake before OpenSSL does. Returns the reason to close the connection instead, or null. */
   problemOf(part: Uint8Array): string | null;
-  /** Whether OpenSSL has the peer's certificate chain. The rest of the handshake then does not wait among the large ones. */
+  /** Whether the peer's certificate chain is complete, so that OpenSSL has decoded it. */
   hasChain(): boolean;
 }
 
@@ -76,7 +79,8 @@ export interface TlsTransportOptions {
  * On a TCP socket, Node.js would run OpenSSL on all input as it arrives. That cannot be interrupted, and some of the work,
  * such as verifying a chain or updating keys, emits no event.
  */
-export class TlsTransport extends Duplex implements InputReader {
+export class TlsTransport extends Duplex implements InputReader, UnfinishedHandshake {
+  readonly address: string;
   readonly #options: TlsTransportOptions;
   readonly #input: PacedInput;
   readonly #records = new RecordScanner();
@@ -96,7 +100,8 @@ export class TlsTransport extends Duplex implements InputReader {
     super({ allowHalfOpen: true, autoDestroy: false });
     const { socket } = options;
     this.#options = options;
-    this.#input = new PacedInput(clientKeyOf(socket.remoteAddress ?? ""), this);
+    this.address = clientKeyOf(socket.remoteAddress ?? "");
+    this.#input = new PacedInput(this.address, this);
     // The socket's own buffer is bypassed, because it would keep each of a client's one-byte segments as an object.
     this.#restartSocket = socket._read;
     socket._read = () => {};
@@ -133,15 +138,20 @@ export class TlsTransport extends Duplex implements InputReader {
   /** Call this when the handshake is complete. */
   onSecure(secured: Socket): void {
     this.#secured = secured;
+    this.#options.memory.delete(this);
     const wake = () => this.#input.wake();
     secured.on("resume", wake).on("finish", wake);
     limitWrites(secured, this.maxWriteBytes);
   }
 
+  evict(): void {
+    this.#refuse(EVICTED);
+  }
+
   get queue(): InputQueue {
     const { hellos, handshakes, largeHandshakes, records } = this.#options.queues;
     if (this.#secured !== null) return records;
-    if (this.#handshakeBytes >= LARGE_HANDSHAKE_BYTES && !this.#options.hasChain()) return largeHandshakes;
+    if (this.#handshakeBytes >= LARGE_HANDSHAKE_BYTES) return largeHandshakes;
     return this.#hasAnswered ? handshakes : hellos;
   }
 
@@ -174,7 +184,7 @@ export class TlsTransport extends Duplex implements InputReader {
    */
   #readHandshake(bytes: Uint8Array): number {
     const earlierBytes = this.#handshakeBytes;
-    const { handshakeLimit, onStart, problemOf } = this.#options;
+    const { handshakeLimit, onStart, problemOf, hasChain } = this.#options;
     if (earlierBytes >= handshakeLimit.bytes) return this.#refuse(tooLarge(handshakeLimit));
     if (earlierBytes === 0) onStart();
     // Node.js sizes its buffer for the first part.
@@ -189,11 +199,25 @@ export class TlsTransport extends Duplex implements InputReader {
     this.#handshakeBytes += length;
     this.emit("data", part);
     this.#awaitsMicrotasks = true;
+    if (hasChain()) this.#reportDecoded();
     void Promise.resolve().then(() => {
+      // The rest is cheap. In a reconnection storm, hundreds of decoded chains would otherwise wait for their turn.
+      if (hasChain() && this.#secured === null) return process.nextTick(() => this.#continueAtOnce());
       this.#awaitsMicrotasks = false;
       this.#input.wake();
     });
     return length;
+  }
+
+  #continueAtOnce(): void {
+    this.#awaitsMicrotasks = false;
+    if (this.#secured === null) this.#input.readNow();
+    else this.#input.wake();
+  }
+
+  #reportDecoded(): void {
+    const { memory, socket } = this.#options;
+    if (this.#secured === null && !socket.destroyed) memory.set(this, this.#handshakeBytes);
   }
 
   #readRecords(bytes: Uint8Array): number {
@@ -244,6 +268,8 @@ export class TlsTransport extends Duplex implements InputReader {
 
   override write(chunk: Buffer, encoding?: BufferEncoding | Callback, callback?: Callback): boolean {
     this.#hasAnswered = true;
+    // During a handshake, this answers a ClientHello.
+    if (this.#secured === null) this.#reportDecoded();
     const { socket } = this.#options;
     const onSent = typeof encoding === "function" ? encoding : callback;
     const isSplit = this.#secured !== null && this.#secured.writableLength > this.maxWriteBytes;
@@ -272,6 +298,7 @@ export class TlsTransport extends Duplex implements InputReader {
 
   override _destroy(error: Error | null, callback: Callback): void {
     this.#input.close();
+    this.#options.memory.delete(this);
     this.#options.socket.destroy();
     callback(error);
   }
