@@ -46,6 +46,8 @@ export class InputQueue {
   readonly #clock: Pick<Clock, "defer" | "monotonicMs" | "setTimer">;
   readonly #rests: RestOptions | undefined;
   readonly #steps = new RoundRobinQueue<InputStep>();
+  /** The steps that go before all others. */
+  readonly #firstSteps = new Set<InputStep>();
   #length = 0;
   /** The time that `runNow` has used since the last detected end of a turn. */
   #usedMs = 0;
@@ -90,6 +92,17 @@ export class InputQueue {
     const earlierCount = this.#steps.countOf(address);
     this.#steps.add(address, step);
     this.#length += this.#steps.countOf(address) - earlierCount;
+    this.#schedule();
+  }
+
+  /** Like `push`, but the step goes before the others. It must not be waiting already. */
+  pushFirst(step: InputStep): void {
+    this.#firstSteps.add(step);
+    this.#length++;
+    this.#schedule();
+  }
+
+  #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#clock.defer(this.#runWaiting);
@@ -97,7 +110,7 @@ export class InputQueue {
 
   /** Removes a step if it is waiting. */
   delete(address: string, step: InputStep): void {
-    if (this.#steps.delete(address, step)) this.#length--;
+    if (this.#firstSteps.delete(step) || this.#steps.delete(address, step)) this.#length--;
   }
 
   readonly #endTurn = (): void => {
@@ -106,7 +119,9 @@ export class InputQueue {
 
   #runNext(): void {
     this.#length--;
-    this.#run(this.#steps.shift() ?? unreachable("the length counts the waiting steps"));
+    const [first] = this.#firstSteps;
+    if (first !== undefined) this.#firstSteps.delete(first);
+    this.#run(first ?? this.#steps.shift() ?? unreachable("the length counts the waiting steps"));
   }
 
   #run(step: InputStep): void {

@@ -70,17 +70,15 @@ export class PacedInput {
     this.wake();
   }
 
-  /** Continues in a later turn, if there is something to deliver and the reader is ready. */
-  wake(): void {
+  /**
+   * Continues in a later turn, if there is something to deliver and the reader is ready.
+   * @param goesFirst whether the next part goes before those of other connections
+   */
+  wake(goesFirst = false): void {
     if (this.#queue !== null || (this.#unread.length === 0 && this.#state !== "ended") || !this.#reader.isReady) return;
     this.#queue = this.#reader.queue;
-    this.#queue.push(this.#address, this.#step);
-  }
-
-  /** Like `wake`, but the next part does not wait for its turn. The caller must bound the work that skips the queue. */
-  readNow(): void {
-    this.#queue?.delete(this.#address, this.#step);
-    this.#step();
+    if (goesFirst) this.#queue.pushFirst(this.#step);
+    else this.#queue.push(this.#address, this.#step);
   }
 
   /** Discards the unread input and all that follows. */

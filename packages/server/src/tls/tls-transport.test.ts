@@ -26,12 +26,8 @@ const record = (type: number, length: number) =>
   Buffer.from([type, 3, 3, length >> 8, length, ...Buffer.alloc(length)]);
 const records = (count: number, type: number, length: number) => Buffer.concat(Array(count).fill(record(type, length)));
 
-/** A transport on a socket that is not connected. Each queue has its own clock, so that a test decides which one runs. */
-function openTransport({
-  problemOf = (): string | null => null,
-  hasChain = (): boolean => false,
-  memory = new HandshakeMemory(1 << 20),
-} = {}) {
+/** Each queue has its own clock, so that a test decides which one runs. */
+function openQueues() {
   const clocks = { handshakes: new VirtualClock(), large: new VirtualClock(), records: new VirtualClock() };
   const queues = {
     hellos: new InputQueue(clocks.handshakes),
@@ -39,6 +35,17 @@ function openTransport({
     largeHandshakes: new InputQueue(clocks.large),
     records: new InputQueue(clocks.records),
   };
+  return { clocks, queues };
+}
+
+/** A transport on a socket that is not connected. */
+function openTransport({
+  problemOf = (): string | null => null,
+  hasChain = (): boolean => false,
+  memory = new HandshakeMemory(1 << 20),
+  port = openQueues(),
+} = {}) {
+  const { clocks, queues } = port;
   const seen = { starts: 0, bytes: 0, error: "" };
   const socket = new Socket().on("error", ({ message }) => (seen.error = message));
   const onStart = () => seen.starts++;
@@ -67,13 +74,24 @@ test("a handshake waits for its turn, continues among the large ones, and ends a
   assert.match(seen.error, /more than 40960 bytes in its TLS handshake/);
 });
 
-test("once OpenSSL has decoded a chain, the rest of its handshake waits in no queue", async () => {
-  const { queues, seen, socket } = openTransport({ hasChain: () => true });
-  socket.push(record(HANDSHAKE_RECORD, 12_000));
-  queues.hellos.forceNext();
-  await nextTurn();
-  assert.equal(seen.bytes, 12_005);
-});
+for (const [hasChain, expected] of [
+  [false, "ababab"],
+  [true, "aaabbb"],
+] as const) {
+  test(`the parts of two handshakes are read in the order ${expected} ${hasChain ? "after" : "before"} their chains`, async () => {
+    const first = openTransport({ hasChain: () => hasChain });
+    const second = openTransport({ hasChain: () => hasChain, port: first });
+    let order = "";
+    first.transport.on("data", () => (order += "a"));
+    second.transport.on("data", () => (order += "b"));
+    for (const { socket } of [first, second]) socket.push(record(HANDSHAKE_RECORD, 6000));
+    first.queues.hellos.forceNext();
+    await nextTurn();
+    assert.equal(order, "a", "no part skips the queue");
+    await first.clocks.handshakes.run(0);
+    assert.equal(order, expected);
+  });
+}
 
 for (const [outcome, expected] of [
   ["waits", /did not finish its large TLS handshake/],

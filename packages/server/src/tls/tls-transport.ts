@@ -199,20 +199,13 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     this.#handshakeBytes += length;
     this.emit("data", part);
     this.#awaitsMicrotasks = true;
-    if (hasChain()) this.#reportDecoded();
+    if (hasChain() && length === bytes.length) this.#reportDecoded();
     void Promise.resolve().then(() => {
-      // The rest is cheap. In a reconnection storm, hundreds of decoded chains would otherwise wait for their turn.
-      if (hasChain() && this.#secured === null) return process.nextTick(() => this.#continueAtOnce());
       this.#awaitsMicrotasks = false;
-      this.#input.wake();
+      // In a reconnection storm, hundreds of decoded chains would otherwise wait for their next turn.
+      this.#input.wake(hasChain() && this.#secured === null);
     });
     return length;
-  }
-
-  #continueAtOnce(): void {
-    this.#awaitsMicrotasks = false;
-    if (this.#secured === null) this.#input.readNow();
-    else this.#input.wake();
   }
 
   #reportDecoded(): void {
