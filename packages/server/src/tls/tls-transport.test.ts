@@ -93,6 +93,13 @@ for (const [hasChain, expected] of [
   });
 }
 
+test("a handshake stays in the queue in which its chain was decoded", async () => {
+  const { clocks, seen, socket } = openTransport({ hasChain: () => true });
+  socket.push(record(HANDSHAKE_RECORD, 12_000));
+  await clocks.handshakes.run(0);
+  assert.equal(seen.bytes, 12_005);
+});
+
 for (const [outcome, expected] of [
   ["waits", /did not finish its large TLS handshake/],
   ["has finished", /^$/],

@@ -87,6 +87,11 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
   readonly #restartSocket: Socket["_read"];
   #handshakeBytes = 0;
   #hasAnswered = false;
+  /**
+   * The queue in which OpenSSL has decoded the peer's chain. The rest of the handshake goes first there, so that this queue
+   * decodes no other chain meanwhile. In another queue it would go first without having waited for a turn.
+   */
+  #chainQueue: InputQueue | null = null;
   #awaitsMicrotasks = false;
   /** The TLS socket, once its handshake is complete. */
   #secured: Socket | null = null;
@@ -151,6 +156,7 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
   get queue(): InputQueue {
     const { hellos, handshakes, largeHandshakes, records } = this.#options.queues;
     if (this.#secured !== null) return records;
+    if (this.#chainQueue !== null) return this.#chainQueue;
     if (this.#handshakeBytes >= LARGE_HANDSHAKE_BYTES) return largeHandshakes;
     return this.#hasAnswered ? handshakes : hellos;
   }
@@ -195,6 +201,7 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     const part = bytes.subarray(0, length);
     const problem = problemOf(part);
     if (problem !== null) return this.#refuse(problem);
+    if (hasChain()) this.#chainQueue ??= this.queue;
     for (let offset = 0; offset < length; ) offset = this.#records.scan(part, offset);
     this.#handshakeBytes += length;
     this.emit("data", part);
@@ -202,7 +209,6 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     if (hasChain() && length === bytes.length) this.#reportDecoded();
     void Promise.resolve().then(() => {
       this.#awaitsMicrotasks = false;
-      // In a reconnection storm, hundreds of decoded chains would otherwise wait for their next turn.
       this.#input.wake(hasChain() && this.#secured === null);
     });
     return length;
