@@ -5,7 +5,7 @@ import type { WatchTable } from "../tree/index.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { ClientListener } from "./client-listener.ts";
 
-/** The fraction of the Node.js heap that watches may take. A watch takes about 200 bytes. */
+/** The fraction of the Node.js heap that watches may take. A watch takes about 200 bytes, or 80 if its path has others. */
 export const WATCH_HEAP_SHARE = 0.4;
 
 export interface WatchLimitOptions {

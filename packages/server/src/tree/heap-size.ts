@@ -14,6 +14,14 @@ export function heapOfPath(length: number): number {
   return 128 + CHAR_BYTES * length;
 }
 
+/** The heap usage of a further watch on a path: its entries in a map and in a set, which are two thirds full on average. */
+export const SHARED_WATCH_BYTES = 80;
+
+/** Estimates the heap usage of a path that has several watchers, without their watches. */
+export function heapOfSharedPath(length: number): number {
+  return heapOfPath(length) + 128;
+}
+
 /** Estimates the heap usage of a SubtreeMap entry. */
 export function heapOfSubtree(top: string): number {
   return 320 + CHAR_BYTES * top.length;

@@ -37,6 +37,14 @@ export class PathMap<V> {
     if (this.#shards.length === 1 && this.#size > SPLIT_ABOVE) this.#split();
   }
 
+  /** Makes an existing entry use this string as its key, so that an equal one can be freed. It moves to the end. */
+  replaceKey(path: string): void {
+    const shard = path.length <= HASHED_LENGTH ? this.#shardOf(path) : this.#longPathBucketFor(path);
+    const value = shard.get(path) as V;
+    shard.delete(path);
+    shard.set(path, value);
+  }
+
   delete(path: string): boolean {
     const existed = path.length <= HASHED_LENGTH ? this.#shardOf(path).delete(path) : this.#deleteLong(path);
     if (existed && --this.#size === 0 && this.#shards.length > 1) this.#shards = [new Map()];

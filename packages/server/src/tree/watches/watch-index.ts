@@ -1,5 +1,5 @@
 import { invariant } from "@vivarium/core/base";
-import { heapOfPath, heapOfSubtree } from "../heap-size.ts";
+import { heapOfPath, heapOfSharedPath, heapOfSubtree, SHARED_WATCH_BYTES } from "../heap-size.ts";
 import { PathMap } from "../maps/path-map.ts";
 import { SubtreeMap } from "../maps/subtree-map.ts";
 import { WorkMeter } from "../work-meter.ts";
@@ -8,6 +8,8 @@ import { WorkMeter } from "../work-meter.ts";
 export interface Watcher {
   readonly id: number;
   process(event: WatchEvent): void;
+  /** Called when another watcher has caused `heapBytesOf` this one to grow. It must not change the table. */
+  onCharged?(): void;
 }
 
 export interface WatchEvent {
@@ -34,6 +36,20 @@ class WatchedPaths extends PathMap<number> {
   heapBytes = 0;
 }
 
+/** The watchers of a path that has had more than one. */
+class SharedPath extends Set<Watcher> {
+  /** The only copy of the path. */
+  readonly path: string;
+  /** The watcher that is charged for the path and this set. */
+  payer: Watcher;
+
+  constructor(path: string, payer: Watcher) {
+    super();
+    this.path = path;
+    this.payer = payer;
+  }
+}
+
 /** The watchers that have a recursive watch on one path. */
 class RecursiveWatchers extends Set<Watcher> {
   /** Those that have none on an ancestor. It is valid while `version` is that of the index. */
@@ -50,7 +66,7 @@ class RecursiveWatchers extends Set<Watcher> {
  */
 export class WatchIndex {
   readonly #hashSeed: number;
-  readonly #watchers: PathMap<Watcher | Set<Watcher>>;
+  readonly #watchers: PathMap<Watcher | SharedPath>;
   readonly #modes = new Map<Watcher, WatchedPaths>();
   /** A second index of the recursive watches. */
   readonly #recursive: SubtreeMap<RecursiveWatchers>;
@@ -95,12 +111,9 @@ export class WatchIndex {
     const before = paths.get(path) ?? 0;
     const after = before | mode;
     if (after === before) return;
-    paths.set(path, after);
-    if (mode & WatchMode.RECURSIVE) this.#listRecursive(path, watcher);
-    if (before !== 0) return;
-    this.#watches++;
-    this.#charge(paths, heapOfPath(path.length));
-    this.#list(path, watcher);
+    const key = before === 0 ? this.#list(path, watcher, paths) : path;
+    paths.set(key, after);
+    if (mode & WatchMode.RECURSIVE) this.#listRecursive(key, watcher);
   }
 
   has(path: string, watcher: Watcher, mode: WatchMode): boolean {
@@ -117,8 +130,7 @@ export class WatchIndex {
     if (after !== 0) {
       paths.set(path, after);
     } else {
-      this.#forget(paths, path);
-      this.#unlist(path, watcher);
+      this.#unlist(path, watcher, paths);
     }
     return true;
   }
@@ -173,7 +185,7 @@ export class WatchIndex {
   #takeAt(path: string, triggered: Watcher[]): void {
     const watchers = this.#watchers.get(path);
     if (watchers === undefined) return;
-    if (!(watchers instanceof Set)) {
+    if (!(watchers instanceof SharedPath)) {
       triggered.push(watchers);
       this.remove(path, watchers, WatchMode.STANDARD);
       return;
@@ -186,9 +198,9 @@ export class WatchIndex {
       if (!this.#consume(path, watcher)) remainingWatchers.push(watcher);
     }
     if (remainingWatchers.length === watchers.size) return;
-    const [first] = remainingWatchers;
-    if (first === undefined) this.#watchers.delete(path);
-    else this.#watchers.set(path, remainingWatchers.length === 1 ? first : new Set(remainingWatchers));
+    watchers.clear();
+    for (const watcher of remainingWatchers) watchers.add(watcher);
+    this.#replacePayer(watchers);
   }
 
   /**
@@ -203,14 +215,14 @@ export class WatchIndex {
       if (after !== before) paths.set(path, after);
       return false;
     }
-    this.#forget(paths, path);
+    this.#forget(paths, path, SHARED_WATCH_BYTES);
     return true;
   }
 
-  #forget(paths: WatchedPaths, path: string): void {
+  #forget(paths: WatchedPaths, path: string, chargedBytes: number): void {
     paths.delete(path);
     this.#watches--;
-    this.#charge(paths, -heapOfPath(path.length));
+    this.#charge(paths, -chargedBytes);
   }
 
   #charge(paths: WatchedPaths, bytes: number): void {
@@ -260,18 +272,52 @@ export class WatchIndex {
     this.#charge(this.#pathsOf(watcher), -heapOfSubtree(path));
   }
 
-  #list(path: string, watcher: Watcher): void {
+  /** Returns the copy of the path that its watchers use. */
+  #list(path: string, watcher: Watcher, paths: WatchedPaths): string {
     const others = this.#watchers.get(path);
-    if (others === undefined) this.#watchers.set(path, watcher);
-    else if (others instanceof Set) others.add(watcher);
-    else this.#watchers.set(path, new Set([others, watcher]));
+    this.#watches++;
+    if (others === undefined) {
+      this.#watchers.set(path, watcher);
+      this.#charge(paths, heapOfPath(path.length));
+      return path;
+    }
+    const shared = others instanceof SharedPath ? others : this.#share(path, others);
+    shared.add(watcher);
+    this.#charge(paths, SHARED_WATCH_BYTES);
+    return shared.path;
   }
 
-  #unlist(path: string, watcher: Watcher): void {
+  /** A map does not reveal the copy of the path that the first watcher uses, so the new copy replaces it. */
+  #share(path: string, first: Watcher): SharedPath {
+    const shared = new SharedPath(path, first).add(first);
+    const paths = this.#pathsOf(first);
+    paths.replaceKey(path);
+    this.#watchers.replaceKey(path);
+    this.#watchers.set(path, shared);
+    this.#charge(paths, heapOfSharedPath(path.length) + SHARED_WATCH_BYTES - heapOfPath(path.length));
+    first.onCharged?.();
+    return shared;
+  }
+
+  #unlist(path: string, watcher: Watcher, paths: WatchedPaths): void {
     const others = this.#watchers.get(path);
-    const isListed = others instanceof Set ? others.delete(watcher) : others === watcher;
-    invariant(isListed, "a watcher of a path is listed under that path");
-    if (!(others instanceof Set) || others.size === 0) this.#watchers.delete(path);
+    const isShared = others instanceof SharedPath;
+    invariant(isShared ? others.delete(watcher) : others === watcher, "a watcher of a path is listed under that path");
+    this.#forget(paths, path, isShared ? SHARED_WATCH_BYTES : heapOfPath(path.length));
+    if (isShared) this.#replacePayer(others);
+    else this.#watchers.delete(path);
+  }
+
+  /** If the payer has left, charges the path to another watcher, or removes it if there is none. */
+  #replacePayer(shared: SharedPath): void {
+    if (shared.has(shared.payer)) return;
+    const bytes = heapOfSharedPath(shared.path.length);
+    this.#charge(this.#pathsOf(shared.payer), -bytes);
+    const [next] = shared;
+    if (next === undefined) return void this.#watchers.delete(shared.path);
+    shared.payer = next;
+    this.#charge(this.#pathsOf(next), bytes);
+    next.onCharged?.();
   }
 }
 

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { internalSizes } from "@vivarium/core/base";
 import { AddWatchMode, EventType, WatcherType } from "@vivarium/core/protocol";
 import fc from "fast-check";
@@ -233,4 +235,52 @@ test("events do not visit a watcher again for each ancestor that it watches", ()
   }
   for (let i = 0; i < events; i++) table.trigger("/a".repeat(depth + 1), EventType.NodeDataChanged, 7, -1);
   assert.equal(checks, Math.floor(((depth + events) * watcherCount) / internalSizes.whileBusyCount));
+});
+
+test("each path is charged once, to one of its watchers, after any sequence of changes", () => {
+  const paths = ["a", "b"].map((name) => `/${name.repeat(100_000)}`);
+  const action = fc.constantFrom("data", "persistent", "remove", "trigger", "close");
+  const changes = fc.array(fc.tuple(action, fc.nat(3), fc.constantFrom(...paths)), { size: "medium" });
+  const property = fc.property(changes, (sequence) => {
+    const table = new WatchTable();
+    const watchers = [0, 1, 2, 3].map((id) => ({ id, process() {} }));
+    for (const [kind, id, path] of sequence) {
+      const watcher = watchers[id] as Watcher;
+      if (kind === "data") table.addData(path, watcher);
+      else if (kind === "persistent") table.addPersistent(path, watcher, AddWatchMode.PERSISTENT);
+      else if (kind === "remove") table.remove(path, watcher, WatcherType.Data);
+      else if (kind === "trigger") table.trigger(path, EventType.NodeDataChanged, 1, -1);
+      else for (const removal = table.removeWatcher(watcher); removal?.next().done === false; );
+      assert.equal(Math.round(table.heapBytes / 200_000), table.data.pathCount + table.child.pathCount);
+      const charges = watchers.map((each) => table.heapBytesOf(each));
+      assert.equal(
+        table.heapBytes,
+        charges.reduce((sum, bytes) => sum + bytes),
+      );
+      for (const [index, each] of watchers.entries()) {
+        assert.equal(
+          charges[index] !== 0,
+          paths.some((watched) => table.has(watched, each, WatcherType.Any)),
+        );
+      }
+    }
+  });
+  fc.assert(property, { numRuns: 30 });
+});
+
+test("watchers of the same paths take no more of the heap than they are charged", () => {
+  setFlagsFromString("--expose-gc");
+  const collect = runInNewContext("gc");
+  const heapUsed = () => collect() ?? process.memoryUsage().heapUsed;
+  const table = new WatchTable();
+  const before = heapUsed();
+  for (let id = 0; id < 100; id++) {
+    const watcher = { id, process() {} };
+    for (let i = 0; i < 3000; i++) table.addData(Buffer.from(`/${i}`.padEnd(100, "x")).toString(), watcher);
+  }
+  const usedBytes = heapUsed() - before;
+  assert.ok(
+    usedBytes <= table.heapBytes && table.heapBytes < 90 * table.size,
+    `${usedBytes} and ${table.heapBytes} bytes`,
+  );
 });
