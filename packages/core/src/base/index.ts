@@ -16,7 +16,16 @@ export {
   type MemoryConsumer,
   type MemoryKind,
 } from "./memory-budget.ts";
-export { bufferLimitAt, limitInBytes, type MemorySplit, splitMemory } from "./memory-split.ts";
+export {
+  borrowableBytes,
+  bufferLimitAt,
+  limitInBytes,
+  limitsBorrowing,
+  type MemorySplit,
+  slackOf,
+  splitMemory,
+  unusedByTree,
+} from "./memory-split.ts";
 export { nearestName } from "./nearest-name.ts";
 export { markFreed, poisonFreedMemory } from "./poison.ts";
 export { RoundRobinQueue } from "./round-robin-queue.ts";

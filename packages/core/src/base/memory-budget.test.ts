@@ -128,10 +128,28 @@ test("lowering the limit sheds a consumer, and its account ignores later calls",
   const budget = new MemoryBudget();
   const account = budget.open({ kind: "gateway", shed() {} });
   account.charge(50);
-  budget.limitBytes = 49;
+  budget.resize(49);
   account.release(50);
   assert.deepEqual([account.charge(1), budget.usedBytes], [false, 0]);
 });
+
+for (const owners of [1, 100, 10_000]) {
+  test(`shedding most of 10,000 consumers of ${owners} owners takes few scans, and leaves the owners equal`, () => {
+    const budget = new MemoryBudget();
+    const remaining = Array<number>(owners).fill(10_000 / owners);
+    let visits = 0;
+    for (let i = 0; i < 10_000; i++) {
+      const shed = () => {
+        remaining[i % owners] = (remaining[i % owners] as number) - 1;
+      };
+      budget.open({ kind: "clients", owner: `${i % owners}`, isEstablished: () => visits++ < 0, shed }).charge(1000);
+    }
+    budget.resize(1_000_000, 2_000_000);
+    assert.deepEqual([budget.shedCountOf("clients"), budget.floorBytes], [7000, 1_000_000]);
+    assert.ok(Math.max(...remaining) - Math.min(...remaining) <= 1);
+    assert.ok(visits < 20 * 10_000, `${visits} visits`);
+  });
+}
 
 test("releasing more than was charged breaks an invariant", () => {
   assert.throws(() => new MemoryBudget().open({ kind: "admin" }).release(1), /released more/);

@@ -7,7 +7,7 @@ export const MEMORY_KINDS = ["clients", "admin", "gateway", "replication", "hist
 export type MemoryKind = (typeof MEMORY_KINDS)[number];
 
 /**
- * The share of the limit that sheddable consumers may always keep, however much the other consumers hold. Otherwise a
+ * The share of the floor that sheddable consumers may always keep, however much the other consumers hold. Otherwise a
  * burst of replication would disconnect every client, although closing idle connections frees almost nothing.
  */
 const MIN_SHEDDABLE_SHARE = 1 / 4;
@@ -24,6 +24,11 @@ const ESTABLISHED_WEIGHT = 1 / 4;
  * so it says little about the client. It is not 0, so that a flood of such output is still traced to its owner.
  */
 const IN_TRANSIT_WEIGHT = 1 / 32;
+
+/** One scan of the accounts selects consumers that hold this share of the candidates' bytes. */
+const SCAN_SHARE = 1 / 16;
+
+const EXHAUSTED = "the memory budget is exhausted; disconnected its largest consumer";
 
 /** Something whose buffers a client or a peer can grow: a connection, an event stream, a learner's queue. */
 export interface MemoryConsumer {
@@ -56,7 +61,7 @@ export interface MemoryConsumer {
   /**
    * Drops the consumer's buffers, usually by closing the connection. The account is already closed. This is called from
    * inside `charge` or `set` of any account, so it must defer work that is not re-entrant. A consumer without this
-   * method is never shed and must limit itself to a share of {@link MemoryBudget.limitBytes}.
+   * method is never shed and must limit itself to a share of {@link MemoryBudget.floorBytes}.
    *
    * @param bytes the bytes that the consumer held
    */
@@ -78,6 +83,8 @@ export interface MemoryAccount {
   set(bytes: number): boolean;
   /** Releases everything. */
   close(): void;
+  /** Sheds the consumer although the budget may not be exhausted. @param reason a message for the log */
+  shed(reason: string): void;
 }
 
 /**
@@ -92,7 +99,7 @@ export interface MemoryAccount {
  */
 export class MemoryBudget {
   /** Called for each consumer that is shed, before the consumer's `shed` method. */
-  onShed: (consumer: MemoryConsumer, bytes: number) => void = () => {};
+  onShed: (consumer: MemoryConsumer, bytes: number, reason: string) => void = () => {};
   /** Called whenever another 4 MiB have been charged, whether or not they were released since. */
   onTurnover: () => void = () => {};
   readonly #ledger: Ledger = {
@@ -100,27 +107,34 @@ export class MemoryBudget {
     usedBytes: 0,
     sheddableBytes: 0,
     grown: (bytes) => this.#onGrowth(bytes),
+    shed: (account, reason) => this.#shed(account, reason),
   };
   #turnoverBytes = 0;
   readonly #shedCounts = new Map<MemoryKind, number>();
+  #floorBytes: number;
   #limitBytes: number;
   #isShedding = false;
 
-  /** @param limitBytes default: no limit */
-  constructor(limitBytes = Number.POSITIVE_INFINITY) {
-    this.#limitBytes = limitBytes;
+  /** @param floorBytes default: no limit */
+  constructor(floorBytes = Number.POSITIVE_INFINITY) {
+    this.#floorBytes = floorBytes;
+    this.#limitBytes = floorBytes;
   }
 
-  /**
-   * The limit in bytes. It may change while the process runs, when its container is resized. Lowering it sheds
-   * consumers at once.
-   */
+  /** The part of the limit that is not borrowed. Derive other limits from this, because the rest can be taken back. */
+  get floorBytes(): number {
+    return this.#floorBytes;
+  }
+
+  /** The limit in bytes, including borrowed memory. */
   get limitBytes(): number {
     return this.#limitBytes;
   }
 
-  set limitBytes(bytes: number) {
-    this.#limitBytes = bytes;
+  /** Changes the limit to the sum of both sizes. Lowering it sheds consumers at once. */
+  resize(floorBytes: number, borrowedBytes = 0): void {
+    this.#floorBytes = floorBytes;
+    this.#limitBytes = floorBytes + borrowedBytes;
     this.#enforce();
   }
 
@@ -152,7 +166,7 @@ export class MemoryBudget {
 
   get #mustShed(): boolean {
     const { usedBytes, sheddableBytes } = this.#ledger;
-    return usedBytes > this.#limitBytes && sheddableBytes > MIN_SHEDDABLE_SHARE * this.#limitBytes;
+    return usedBytes > this.#limitBytes && sheddableBytes > MIN_SHEDDABLE_SHARE * this.#floorBytes;
   }
 
   #onGrowth(bytes: number): void {
@@ -168,17 +182,21 @@ export class MemoryBudget {
     this.#isShedding = true;
     try {
       while (this.#mustShed) {
-        const victim = chooseVictim(this.#ledger.accounts);
-        if (victim === undefined) return;
-        const { consumer, bytes } = victim;
-        victim.close();
-        this.#shedCounts.set(consumer.kind, this.shedCountOf(consumer.kind) + 1);
-        this.onShed(consumer, bytes);
-        consumer.shed?.(bytes);
+        const victims = chooseVictims(this.#ledger.accounts);
+        if (victims.length === 0) return;
+        for (const victim of victims) if (this.#mustShed) victim.shed(EXHAUSTED);
       }
     } finally {
       this.#isShedding = false;
     }
+  }
+
+  #shed(account: BudgetAccount, reason: string): void {
+    const { consumer, bytes } = account;
+    account.close();
+    this.#shedCounts.set(consumer.kind, this.shedCountOf(consumer.kind) + 1);
+    this.onShed(consumer, bytes, reason);
+    consumer.shed?.(bytes);
   }
 }
 
@@ -187,6 +205,7 @@ interface Ledger {
   usedBytes: number;
   sheddableBytes: number;
   grown(bytes: number): void;
+  shed(account: BudgetAccount, reason: string): void;
 }
 
 class BudgetAccount implements MemoryAccount {
@@ -224,23 +243,68 @@ class BudgetAccount implements MemoryAccount {
     this.isOpen = false;
     this.#ledger.accounts.delete(this);
   }
+
+  shed(reason: string): void {
+    if (this.isOpen) this.#ledger.shed(this, reason);
+  }
 }
 
-function chooseVictim(accounts: Iterable<BudgetAccount>): BudgetAccount | undefined {
+/** An account that may be shed. */
+interface Candidate {
+  readonly account: BudgetAccount;
+  readonly weight: number;
+  /** The weight of its owner once the candidates before it have been shed. */
+  ownerWeight: number;
+}
+
+/** Returns the next accounts to shed, in order. Each is from the owner that then holds the most. */
+function chooseVictims(accounts: Iterable<BudgetAccount>): BudgetAccount[] {
   const sheddable = [...accounts].filter(({ consumer, bytes }) => consumer.shed !== undefined && bytes > 0);
   const unprotected = sheddable.filter(({ consumer, bytes }) => bytes > (consumer.protectedBytes ?? 0));
   // Include protected consumers if the unprotected ones hold very little. Otherwise an attacker that stays below
   // `protectedBytes` could get small, legitimate consumers shed.
-  const candidates = accountsOfLargestOwner(8 * sumOf(unprotected) >= sumOf(sheddable) ? unprotected : sheddable);
-  const stalled = candidates.filter(({ consumer }) => consumer.isProgressing?.() !== true);
+  const eligible = 8 * sumOf(unprotected) >= sumOf(sheddable) ? unprotected : sheddable;
+  const ranked: Candidate[] = [];
+  for (const candidates of groupByOwner(eligible)) {
+    let ownerWeight = totalWeightOf(candidates);
+    for (const candidate of inSheddingOrder(candidates)) {
+      candidate.ownerWeight = ownerWeight;
+      ownerWeight -= candidate.weight;
+      ranked.push(candidate);
+    }
+  }
+  // The sort is stable, so the oldest goes first on a tie.
+  ranked.sort((a, b) => b.ownerWeight - a.ownerWeight);
+  const victims: BudgetAccount[] = [];
+  let remainingBytes = SCAN_SHARE * sumOf(eligible);
+  for (const { account } of ranked) {
+    victims.push(account);
+    remainingBytes -= account.bytes;
+    if (remainingBytes <= 0) break;
+  }
+  return victims;
+}
+
+/** Orders the candidates of one owner. */
+function inSheddingOrder(candidates: Candidate[]): Candidate[] {
+  if (candidates.length === 1) return candidates;
+  candidates.sort((a, b) => b.weight - a.weight);
+  return [...new Set([...preferredOf(candidates), ...candidates])];
+}
+
+/** Returns those of an owner's candidates that go before its larger ones. */
+function preferredOf(candidates: readonly Candidate[]): Candidate[] {
+  const bytesOf = (some: readonly Candidate[]) => sumOf(some.map(({ account }) => account));
+  const stalled = candidates.filter(({ account }) => account.consumer.isProgressing?.() !== true);
   // A few idle connections must not be closed in place of a busy one that holds nearly everything.
-  const isStalledSignificant = 4 * sumOf(stalled) >= sumOf(candidates);
-  if (isStalledSignificant) return largest(stalled, weightOf);
+  if (4 * bytesOf(stalled) >= bytesOf(candidates)) return stalled;
   // New connections must not get a long-lived client of the same address closed for one large reply. Tiny ones do not
   // count, because hundreds would have to be closed in its place.
-  const leastBytes = (largest(candidates, ({ bytes }) => bytes)?.bytes ?? 0) / 16;
-  const recent = candidates.filter(({ consumer, bytes }) => consumer.isEstablished?.() !== true && bytes >= leastBytes);
-  return largest(2 * totalWeightOf(recent) > totalWeightOf(candidates) ? recent : candidates, weightOf);
+  const leastBytes = candidates.reduce((most, { account }) => Math.max(most, account.bytes), 0) / 16;
+  const recent = candidates.filter(
+    ({ account: { consumer, bytes } }) => consumer.isEstablished?.() !== true && bytes >= leastBytes,
+  );
+  return 2 * totalWeightOf(recent) > totalWeightOf(candidates) ? recent : [];
 }
 
 function weightOf({ consumer, bytes }: BudgetAccount): number {
@@ -249,34 +313,22 @@ function weightOf({ consumer, bytes }: BudgetAccount): number {
   return consumer.isEstablished?.() === true ? ESTABLISHED_WEIGHT * weight : weight;
 }
 
-function totalWeightOf(accounts: readonly BudgetAccount[]): number {
-  return accounts.reduce((sum, account) => sum + weightOf(account), 0);
+function totalWeightOf(candidates: readonly Candidate[]): number {
+  return candidates.reduce((sum, { weight }) => sum + weight, 0);
 }
 
-function accountsOfLargestOwner(accounts: readonly BudgetAccount[]): BudgetAccount[] {
-  const byOwner = new Map<string | BudgetAccount, BudgetAccount[]>();
+function groupByOwner(accounts: readonly BudgetAccount[]): Iterable<Candidate[]> {
+  const byOwner = new Map<string | BudgetAccount, Candidate[]>();
   for (const account of accounts) {
     const owner = account.consumer.owner ?? account;
-    const ownerAccounts = byOwner.get(owner);
-    if (ownerAccounts === undefined) byOwner.set(owner, [account]);
-    else ownerAccounts.push(account);
+    const candidate = { account, weight: weightOf(account), ownerWeight: 0 };
+    const candidates = byOwner.get(owner);
+    if (candidates === undefined) byOwner.set(owner, [candidate]);
+    else candidates.push(candidate);
   }
-  return largest(byOwner.values(), totalWeightOf) ?? [];
+  return byOwner.values();
 }
 
 function sumOf(accounts: readonly BudgetAccount[]): number {
   return accounts.reduce((sum, { bytes }) => sum + bytes, 0);
-}
-
-/** Returns the largest item. On a tie it returns the first, which is the oldest. */
-function largest<T>(items: Iterable<T>, sizeOf: (item: T) => number): T | undefined {
-  let largestItem: T | undefined;
-  let largestSize = -1;
-  for (const item of items) {
-    const size = sizeOf(item);
-    if (size <= largestSize) continue;
-    largestItem = item;
-    largestSize = size;
-  }
-  return largestItem;
 }

@@ -17,27 +17,71 @@ const MAX_SLACK_BYTES = 256 * MIB;
  * less the tree would have no space.
  */
 const MIN_DATA_BYTES = 128 * MIB;
+/** The part of the data limit that an idle server needs for itself. */
+const RUNTIME_BYTES = 96 * MIB;
+/** The shares of the heap limit between which borrowing ends. That limit includes the young generation, which can be a quarter. */
+const HEAP_SHARES = { from: 0.55, to: 0.65 };
 
 /** How the memory of a process is divided. Each part is infinite where there is no limit. */
 export interface MemorySplit {
   /** The limit for the entire process. */
   readonly processBytes: number;
-  /** The limit of the memory budget: all buffers that clients and peers can grow. */
+  /** The floor of the memory budget: all buffers that clients and peers can grow. */
   readonly bufferBytes: number;
   /** The memory that the process may use, excluding those buffers, before the tree stops growing. */
   readonly dataBytes: number;
 }
 
 /**
- * Returns the limit of the memory budget for a process whose resident size is `residentBytes`. Uncharged memory, such
+ * Returns the floor of the memory budget for a process whose resident size is `residentBytes`. Uncharged memory, such
  * as the allocator's fragmentation, grows with the buffers in use. Once it fills half of the slack (the memory reserved
  * for it), the limit is reduced by the excess, but never below half of `bufferBytes`.
  */
-export function bufferLimitAt({ processBytes, bufferBytes, dataBytes }: MemorySplit, residentBytes: number): number {
+export function bufferLimitAt(split: MemorySplit, residentBytes: number): number {
+  const { processBytes, bufferBytes, dataBytes } = split;
   if (!Number.isFinite(processBytes + bufferBytes)) return bufferBytes;
-  const slackBytes = Math.max(0, processBytes - dataBytes - bufferBytes);
-  const excessBytes = Math.max(0, residentBytes - dataBytes - bufferBytes - slackBytes / 2);
+  const excessBytes = Math.max(0, residentBytes - dataBytes - bufferBytes - slackOf(split) / 2);
   return Math.floor(Math.max(bufferBytes - excessBytes, bufferBytes / 2, Math.min(bufferBytes, MIN_BUFFER_BYTES)));
+}
+
+/** Returns the memory that is reserved for garbage and the allocator; 0 if there is no limit. */
+export function slackOf({ processBytes, bufferBytes, dataBytes }: MemorySplit): number {
+  return Number.isFinite(processBytes) ? Math.max(0, processBytes - dataBytes - bufferBytes) : 0;
+}
+
+/** Returns how much of its part a tree that takes `treeBytes` of memory does not use. */
+export function unusedByTree({ dataBytes }: MemorySplit, treeBytes: number): number {
+  return Math.max(0, dataBytes - RUNTIME_BYTES - treeBytes);
+}
+
+/** Whether a heap that is filled to this share of its limit would reduce the memory that the budget may borrow. */
+export const limitsBorrowing = (heapShare: number): boolean => heapShare > HEAP_SHARES.from;
+
+/**
+ * Returns the memory that the budget may borrow from the tree's part. See docs/internals/memory.md#borrowed-memory.
+ *
+ * @param use.treeBytes the most memory that a tree of this process has taken
+ * @param use.heapShare the share of the heap limit that live objects take
+ */
+export function borrowableBytes(
+  split: MemorySplit,
+  use: { readonly treeBytes: number; readonly residentBytes: number; readonly heapShare: number },
+): number {
+  const { processBytes, bufferBytes, dataBytes } = split;
+  if (!Number.isFinite(processBytes + bufferBytes)) return 0;
+  const slackBytes = slackOf(split);
+  const inSlackBytes = use.residentBytes - dataBytes - bufferBytes;
+  const share = Math.min(
+    falling(inSlackBytes, { from: slackBytes / 2, to: (3 * slackBytes) / 4 }),
+    falling(use.heapShare, HEAP_SHARES),
+  );
+  return Math.floor(share * unusedByTree(split, use.treeBytes));
+}
+
+/** Returns 1 up to `from`, and then falls linearly to 0 at `to`. */
+function falling(value: number, { from, to }: { from: number; to: number }): number {
+  if (value <= from) return 1;
+  return value >= to ? 0 : (to - value) / (to - from);
 }
 
 /**

@@ -67,6 +67,10 @@ export abstract class ConnectionWrapper implements Connection {
     return this.#connection.heldBytes ?? 0;
   }
 
+  get sentBytes(): number | undefined {
+    return this.#connection.sentBytes;
+  }
+
   get isOutputInTransit(): boolean {
     return this.#connection.isOutputInTransit === true;
   }

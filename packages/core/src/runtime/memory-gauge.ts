@@ -19,6 +19,8 @@ export interface MemoryGauge {
 interface GarbageCollector {
   /** The bytes of all objects and buffers, including those that are garbage. */
   allocatedBytes(): number;
+  /** The part of `allocatedBytes` that is in the heap. */
+  heapUsedBytes(): number;
   /** Runs a full garbage collection, which blocks the process. */
   collect(): void;
 }
@@ -30,6 +32,7 @@ const v8Collector: GarbageCollector = {
     const statistics = process.getBuiltinModule("node:v8").getHeapStatistics();
     return statistics.used_heap_size + statistics.external_memory;
   },
+  heapUsedBytes: () => process.getBuiltinModule("node:v8").getHeapStatistics().used_heap_size,
   collect() {
     if (collectGarbage === undefined) {
       // The flag adds `gc` only to contexts that are created after it is set.

@@ -66,6 +66,11 @@ export interface Connection {
    * I/O threads, hold any.
    */
   readonly heldBytes?: number;
+  /**
+   * The number of bytes that the operating system has accepted so far, including a part of a large write. Only Node.js
+   * connections report it.
+   */
+  readonly sentBytes?: number | undefined;
   /** Whether `bufferedBytes` wait for an I/O thread or for their encryption, and not for the peer to read. */
   readonly isOutputInTransit?: boolean;
   /** The TLS version and peer certificate. Set by the connection's TLS handshake, if it had one. */

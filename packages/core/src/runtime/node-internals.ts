@@ -25,6 +25,8 @@ import { javaScriptRuntime } from "./javascript-runtime.ts";
 
 interface Handle {
   readonly fd?: unknown;
+  readonly bytesWritten?: unknown;
+  readonly writeQueueSize?: unknown;
   /** Returns undefined if the peer presented no certificate. */
   getPeerCertificate?(detailed: boolean): unknown;
   getPeerX509Certificate?(): unknown;
@@ -46,6 +48,13 @@ function handleOf(socket: net.Socket): Handle | undefined {
 export function descriptorOf(socket: net.Socket): number | undefined {
   const fd = handleOf(socket)?.fd;
   return typeof fd === "number" && fd >= 0 ? fd : undefined;
+}
+
+/** Returns the bytes that the operating system has accepted from a socket. Without internals, only complete writes count. */
+export function sentBytesOf(socket: net.Socket): number {
+  const { bytesWritten, writeQueueSize } = handleOf(socket) ?? {};
+  if (typeof bytesWritten === "number" && typeof writeQueueSize === "number") return bytesWritten - writeQueueSize;
+  return socket.bytesWritten - socket.writableLength;
 }
 
 /**

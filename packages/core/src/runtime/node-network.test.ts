@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { connect } from "node:net";
 import { networkInterfaces } from "node:os";
 import { test } from "node:test";
-import { slowSteps } from "@vivarium/test-support";
-import { isWildcardAddress } from "./network.ts";
+import { needsPosix, slowSteps } from "@vivarium/test-support";
+import { type Connection, isWildcardAddress } from "./network.ts";
 import { NodeNetwork, NodeTlsNetwork } from "./node-network.ts";
 
 const addresses = Object.values(networkInterfaces()).flatMap((interfaceAddresses) =>
@@ -125,3 +126,24 @@ for (const zeroCopyReads of [false, true]) {
     });
   }
 }
+
+test(
+  "the sent bytes of a connection include a part of a write that is not complete",
+  needsPosix("partial writes"),
+  async (t) => {
+    const size = 64 << 20;
+    const accepted: Connection[] = [];
+    const listener = await new NodeNetwork().listen({ host: "127.0.0.1", port: 0 }, (connection) => {
+      accepted.push(connection);
+      connection.write(new Uint8Array(size));
+    });
+    const client = connect(listener.port, "127.0.0.1").on("error", () => {});
+    t.after(() => listener.close());
+    await once(client, "readable");
+    const { sentBytes = Number.NaN, bufferedBytes } = accepted[0] as Connection;
+    client.destroy();
+    accepted[0]?.destroy();
+    assert.equal(bufferedBytes, size);
+    assert.ok(sentBytes > 0 && sentBytes < size, `${sentBytes} bytes`);
+  },
+);

@@ -20,7 +20,7 @@ import {
   type TlsLayer,
 } from "./network.ts";
 import { NodeClock } from "./node-clock.ts";
-import { reopenWithOnread } from "./node-internals.ts";
+import { reopenWithOnread, sentBytesOf } from "./node-internals.ts";
 import { PacedConnection } from "./paced-connection.ts";
 import { type AddressRace, connectTimeoutError, raceAddresses } from "./race-addresses.ts";
 
@@ -385,6 +385,11 @@ class NodeConnection implements Connection {
 
   get heldBytes(): number {
     return this.#transport?.heldBytes ?? 0;
+  }
+
+  get sentBytes(): number {
+    const socket = this.#plain ?? this.#socket;
+    return socket === null ? 0 : sentBytesOf(socket);
   }
 
   get isOutputInTransit(): boolean {

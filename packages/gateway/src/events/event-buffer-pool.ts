@@ -33,7 +33,7 @@ export class EventBufferPool {
   /** Records the new size of a buffer that has grown, and trims the buffers if they exceed the limit. */
   update(buffer: EventBuffer): void {
     this.#count(buffer);
-    const limitBytes = Math.min(this.#maxBytes, BUDGET_SHARE * this.#budget.limitBytes);
+    const limitBytes = Math.min(this.#maxBytes, BUDGET_SHARE * this.#budget.floorBytes);
     if (this.#sizeBytes > limitBytes) this.#trimTo(TRIMMED_SHARE * limitBytes);
     this.#account.set(this.#sizeBytes);
   }

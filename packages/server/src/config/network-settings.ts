@@ -174,9 +174,9 @@ export const requestSettings = {
     form: "property",
     kind: bytesOrPercentage,
     default: "15%",
-    doc: "Memory budget for all buffers that clients, HTTP callers and other members can grow, including watches. When it is exhausted, the largest consumer is disconnected. A percentage refers to `memoryLimit`, with a minimum of 32 MiB. 0 means no limit.",
+    doc: "Memory budget for all buffers that clients, HTTP callers and other members can grow, including watches. The budget also borrows the memory that the tree does not use. When all of that is exhausted, the largest consumer is disconnected. A percentage refers to `memoryLimit`, with a minimum of 32 MiB. 0 means no limit.",
     whenToChange:
-      "Raise it if the log reports that well-behaved clients are disconnected for memory, for example with millions of watches.",
+      "Raise it if the log reports that well-behaved clients are disconnected for memory, and the tree may have less.",
   }),
   replicationMemoryLimit: withDefault("replicationMemoryLimit", {
     form: "property",

@@ -5,6 +5,7 @@ import { MemoryBudget, VirtualClock } from "@vivarium/core/runtime";
 import { FakeConnection } from "@vivarium/test-support";
 import { ServerStats } from "../metrics/server-stats.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
+import { UnsentOutput } from "./unsent-output.ts";
 
 const SIZE = 300_000;
 
@@ -20,11 +21,13 @@ function setup() {
     },
   });
   const clock = new VirtualClock();
+  const memoryBudget = new MemoryBudget();
   const host: ConnectionHost = {
     mayReceiveEvent: () => true,
     needsFlush: () => {},
     closing: () => {},
-    memoryBudget: new MemoryBudget(),
+    memoryBudget,
+    unsentOutput: new UnsentOutput(memoryBudget),
     clock,
     watchBytesOf: () => 0,
     stats: new ServerStats(),
@@ -86,3 +89,19 @@ test("the memory that a socket holds, such as ciphertext, is charged to its clie
   connection.memory.update();
   assert.equal(budget.usedBytes - earlierBytes, SIZE);
 });
+
+for (const [bytesPerCheck, expected] of [
+  [0, true],
+  [1, false],
+] as const) {
+  test(`a client whose socket sends ${bytesPerCheck} bytes of a reply per second has ${expected ? "" : "not "}stopped reading`, () => {
+    const { socket, connection, send } = setup();
+    Object.assign(socket, { bufferedBytes: SIZE });
+    send(1);
+    const checks = Array.from({ length: 6 }, (_, second) => {
+      Object.assign(socket, { sentBytes: second * bytesPerCheck });
+      return connection.memory.hasStoppedReading(1000);
+    });
+    assert.deepEqual(checks, [false, false, false, false, false, expected]);
+  });
+}

@@ -16,6 +16,8 @@ import {
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const BUDGET_BYTES = 8 << 20;
+/** Without a limit on the process, the budget borrows nothing. */
+const SMALL_BUDGET = { memoryLimit: 0, bufferMemoryLimit: BUDGET_BYTES };
 const ATTACKERS = 100;
 const LONG_PATH = `/${"p".repeat(100_000)}`;
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
@@ -32,16 +34,21 @@ interface Attack {
   /** The address of the well-behaved client. Default: that of the attackers. */
   readonly normalAddress?: string;
   before?(bed: TestBed): void;
-  after?(normalClient: RawClient): Promise<void>;
+  after?(normalClient: RawClient, bed: TestBed): Promise<void>;
 }
 
 const ATTACKS: Record<string, Attack> = {
   "partial frames": { each: (attacker) => attacker.sendBytes(partialFrame()) },
-  "unread replies": {
+  // Other large reads wait instead; see unsent-output.test.ts.
+  "unread replies behind a write": {
+    before(bed) {
+      bed.disk.syncDelayMs = 100;
+    },
     each(attacker) {
       attacker.connection.pause();
-      attacker.sendBatch(...times(4, () => getData("/big")));
+      attacker.sendBatch(setData("/small", ""), ...times(2, () => getData("/big")));
     },
+    after: (_normalClient, bed) => bed.clock.run(300),
   },
   "unread watch events": {
     // The writer briefly holds the long path twice, in its request and its reply, which is more than any one attacker.
@@ -67,7 +74,7 @@ const ATTACKS: Record<string, Attack> = {
 
 for (const [name, attack] of Object.entries(ATTACKS)) {
   test(`${name} of many connections stay within the memory budget, and a well-behaved client is not shed`, async () => {
-    const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES, maxClientCnxns: 0, "auth.bytesPerSecond": 0 });
+    const bed = await TestBed.start({ ...SMALL_BUDGET, maxClientCnxns: 0, "auth.bytesPerSecond": 0 });
     const { budget } = bed.running.status();
     const normalClient = await bed.client(attack.normalAddress === undefined ? {} : { address: attack.normalAddress });
     await normalClient.call(create("/big", { data: new Uint8Array(500_000) }));
@@ -79,7 +86,7 @@ for (const [name, attack] of Object.entries(ATTACKS)) {
       await attack.each(attacker, index);
       await bed.settle();
     }
-    await attack.after?.(normalClient);
+    await attack.after?.(normalClient, bed);
 
     const shedCount = budget.shedCountOf("clients");
     assert.ok(shedCount > 0 && shedCount < ATTACKERS, `${shedCount} were shed`);
@@ -100,7 +107,7 @@ for (const [name, attack] of Object.entries(ATTACKS)) {
 }
 
 test("a client that is still sending the largest request is kept, and smaller stalled clients at other addresses are shed", async () => {
-  const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES });
+  const bed = await TestBed.start(SMALL_BUDGET);
   const normalClient = await bed.client();
   for (let i = 0; i < 40; i++) {
     (await bed.client({ address: `10.0.1.${i}` })).sendBytes(partialFrame().subarray(0, 100_000));
@@ -118,7 +125,12 @@ for (const [unreadMs, isShed] of [
   [11_000, true],
 ] as const) {
   test(`an established client whose reply has waited for ${unreadMs} ms is ${isShed ? "shed" : "not shed"} before new ones`, async () => {
-    const bed = await TestBed.start({ bufferMemoryLimit: 6 << 20, maxClientCnxns: 0, maxSessionTimeout: 60_000 });
+    const bed = await TestBed.start({
+      ...SMALL_BUDGET,
+      bufferMemoryLimit: 6 << 20,
+      maxClientCnxns: 0,
+      maxSessionTimeout: 60_000,
+    });
     const established = await bed.client({ timeOut: 60_000 });
     await established.call(create("/big", { data: new Uint8Array(1_000_000) }));
     await bed.clock.run(10_000);
@@ -141,7 +153,7 @@ for (const [ageMs, isShed] of [
   [10_000, false],
 ] as const) {
   test(`the largest connection of an address is ${isShed ? "shed" : "not shed"} when it is ${ageMs} ms old`, async () => {
-    const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES, maxClientCnxns: 0 });
+    const bed = await TestBed.start({ ...SMALL_BUDGET, maxClientCnxns: 0 });
     const largest = await bed.client();
     for (let ms = 0; ms < ageMs; ms += 1000) {
       await largest.call(exists("/"));
@@ -182,22 +194,25 @@ test("the tree stops growing early enough to leave memory for the buffer budget 
   bed.memory.resident = 150e6;
   let created = 0;
   while (created < 60 && (await client.outcome(create(`/n${created}`, { data }))) === "OK") created++;
-  assert.ok(created > 30 && created < 40, `only a small tree may use the reserve, but ${created} MB were accepted`);
+  assert.ok(
+    created > 30 && created < 40,
+    `only a tree within its part may use the reserve, but ${created} MB were accepted`,
+  );
   await bed.stop();
 });
 
 test("the budget is adjusted when the container's memory limit changes", async () => {
   const bed = await TestBed.start();
   const { budget } = bed.running.status();
-  const before = budget.limitBytes;
+  const before = budget.floorBytes;
   bed.memory.totalBytes = 2e9;
   await bed.clock.run(1000);
-  assert.deepEqual([before, budget.limitBytes], [135e6, 270e6]);
+  assert.deepEqual([before, budget.floorBytes], [135e6, 270e6]);
   await bed.stop();
 });
 
 test("connections from one IPv6 /64 count as one consumer, so a larger client at another address is not shed", async () => {
-  const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES });
+  const bed = await TestBed.start(SMALL_BUDGET);
   const normalClient = await bed.client();
   normalClient.sendBytes(partialFrame());
   for (let i = 1; i <= ATTACKERS; i++) {
@@ -209,11 +224,51 @@ test("connections from one IPv6 /64 count as one consumer, so a larger client at
 });
 
 test("a connection that is shed between two writes of one batch is closed, and both writes apply", async () => {
-  const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES });
+  const bed = await TestBed.start(SMALL_BUDGET);
   const client = await bed.client();
   await client.call(create("/big", { data: new Uint8Array(900_000) }));
   client.sendBatch(create("/first"), ...times(20, () => getData("/big")), create("/second"));
   await bed.clock.run(500);
   assert.deepEqual([bed.running.status().budget.shedCountOf("clients"), client.isClosed], [1, true]);
   assert.equal(await (await bed.client()).outcome(exists("/second")), "OK");
+});
+
+test("clients may use the memory that the tree does not, until the tree needs it", async () => {
+  const bed = await TestBed.start({ memoryLimit: 270e6, bufferMemoryLimit: BUDGET_BYTES, maxClientCnxns: 0 });
+  const { budget } = bed.running.status();
+  const writer = await bed.client({ address: "10.0.1.1" });
+  for (let i = 0; i < 30; i++) (await bed.client()).sendBytes(partialFrame());
+  await bed.settle();
+  assert.deepEqual([budget.usedBytes > 3 * BUDGET_BYTES, budget.shedCountOf("clients")], [true, 0]);
+  const data = new Uint8Array(1_000_000);
+  for (let i = 0; i < 40; i++) assert.equal(await writer.outcome(create(`/n${i}`, { data })), "OK");
+  await bed.clock.run(500);
+  assert.deepEqual([budget.limitBytes, budget.usedBytes <= BUDGET_BYTES], [BUDGET_BYTES, true]);
+  assert.equal(writer.isClosed, false);
+  await bed.stop();
+});
+
+test("memory that the allocator has kept fails no write of a tree that is within its part", async () => {
+  const bed = await TestBed.start({ memoryLimit: 400e6 });
+  const client = await bed.client();
+  bed.memory.resident = 350e6;
+  const data = new Uint8Array(1_000_000);
+  for (let i = 0; i < 50; i++) assert.equal(await client.outcome(create(`/n${i}`, { data })), "OK");
+  await bed.stop();
+});
+
+test("a path that many connections watch is charged once, also after the first has left", async () => {
+  const bed = await TestBed.start();
+  const { budget } = bed.running.status();
+  const clients = [await bed.client(), await bed.client(), await bed.client()];
+  const before = budget.usedBytes;
+  const copies = () => Math.round((budget.usedBytes - before) / (2 * LONG_PATH.length));
+  for (const client of clients) await client.call(exists(LONG_PATH, true));
+  for (const client of clients) {
+    assert.equal(copies(), 1);
+    client.connection.destroy();
+    await bed.settle();
+  }
+  assert.ok(budget.usedBytes < before);
+  await bed.stop();
 });

@@ -5,11 +5,14 @@ import type { ConnectionStats } from "../metrics/index.ts";
 import type { Watcher } from "../tree/index.ts";
 import type { ReceiveBuffer } from "./receive-buffer.ts";
 import type { SendBuffer } from "./send-buffer.ts";
+import { type OutputHolder, SMALL_OUTPUT_BYTES, type UnsentOutput } from "./unsent-output.ts";
 
 /** The memory used by the objects of an idle connection and its socket. */
 const CONNECTION_BYTES = 4 << 10;
 /** OpenSSL's state and record buffers, and the stream between it and the socket. */
 const TLS_BYTES = 48 << 10;
+/** TLS encrypts output in parts, and holds up to two copies of one. */
+const TLS_OUTPUT_BYTES = 128 << 10;
 /** The memory used by the objects of one identity, excluding its text. */
 const IDENTITY_BYTES = 128;
 /**
@@ -22,6 +25,8 @@ const STALLED_MS = 1000;
  * stalled reply can be most of the unprotected memory, so that its client would be shed at once.
  */
 const ESTABLISHED_STALLED_MS = 10_000;
+/** A new connection whose socket sends nothing for this long has stopped reading. On a congested link, it can pause for seconds. */
+const NOT_READING_MS = 5000;
 /** The memory needed for one request of the default maximum size, its reply, and output up to the high-water mark. */
 const WORKING_BYTES = 4 << 20;
 /** A connection counts as established once it has been open for this long. */
@@ -42,6 +47,7 @@ interface ChargedConnection extends Watcher {
 
 export interface ConnectionMemoryHost {
   readonly memoryBudget: MemoryBudget;
+  readonly unsentOutput: UnsentOutput;
   readonly clock: Pick<Clock, "monotonicMs">;
   /** The memory used by this connection's watches, in bytes. */
   watchBytesOf(watcher: Watcher): number;
@@ -54,7 +60,7 @@ export interface ConnectionMemoryHost {
  * Each buffer tracks its size, and `update` recomputes the total. A missed call therefore delays a charge but cannot
  * leak memory from the budget.
  */
-export class ConnectionMemory implements MemoryConsumer {
+export class ConnectionMemory implements MemoryConsumer, OutputHolder {
   readonly kind = "clients";
   readonly owner: string;
   /** The memory held by an unfinished SASL exchange. */
@@ -71,6 +77,11 @@ export class ConnectionMemory implements MemoryConsumer {
   #received = 0;
   /** The send buffer's `queuedBytes` when `#outputSinceMs` was set. */
   #queuedBytes = 0;
+  /** What was last reported to `UnsentOutput`. */
+  #unsentBytes = 0;
+  /** The bytes that the socket had sent at the last call of `hasStoppedReading`, and for how long that has not changed. */
+  #sentBytes = -1;
+  #notReadingMs = 0;
 
   constructor(connection: ChargedConnection, host: ConnectionMemoryHost) {
     const { remoteAddress, remotePort, isInProcess, security } = connection.socket;
@@ -109,10 +120,28 @@ export class ConnectionMemory implements MemoryConsumer {
   inTransitBytes(): number {
     const { socket, sendBuffer } = this.#connection;
     if (socket.isOutputInTransit !== true) return 0;
-    return (this.#isTls ? 2 : 1) * sendBuffer.socketBytes + socket.bufferedBytes;
+    return this.#withTlsCopies(sendBuffer.socketBytes) + socket.bufferedBytes;
+  }
+
+  #withTlsCopies(socketBytes: number): number {
+    return this.#isTls ? socketBytes + Math.min(socketBytes, TLS_OUTPUT_BYTES) : socketBytes;
+  }
+
+  hasStoppedReading(elapsedMs: number): boolean {
+    const { socket, sendBuffer } = this.#connection;
+    const sentBytes = socket.sentBytes ?? sendBuffer.queuedBytes - socket.bufferedBytes;
+    const waitsForClient = socket.bufferedBytes > 0 && socket.isOutputInTransit !== true;
+    this.#notReadingMs = waitsForClient && sentBytes === this.#sentBytes ? this.#notReadingMs + elapsedMs : 0;
+    this.#sentBytes = sentBytes;
+    return this.#notReadingMs >= (this.isEstablished() ? ESTABLISHED_STALLED_MS : NOT_READING_MS);
+  }
+
+  shedNow(reason: string): void {
+    this.#account.shed(reason);
   }
 
   shed(): void {
+    this.#reportUnsent(0);
     this.#connection.shed();
   }
 
@@ -135,13 +164,22 @@ export class ConnectionMemory implements MemoryConsumer {
       this.#queuedBytes = sendBuffer.queuedBytes;
     }
 
-    // TLS holds encrypted copies of the unsent output, or of its first part.
-    const tlsBytes = this.#isTls ? TLS_BYTES + socketBytes : 0;
+    const tlsBytes = this.#isTls ? TLS_BYTES : 0;
     const authBytes = IDENTITY_BYTES * authInfo.length + 2 * identityBytes + this.saslBytes;
-    const outputBytes = heldEventBytes + sendBuffer.out.bytes.length + socketBytes;
-    const bufferBytes = inputBytes + receiveBuffer.load.memoryBytes + outputBytes;
+    const writerBytes = sendBuffer.out.bytes.length;
+    const { replyBytes } = receiveBuffer.load;
+    const outputBytes = replyBytes + writerBytes + this.#withTlsCopies(socketBytes);
+    const isLarge = Math.max(replyBytes, writerBytes, socketBytes) > SMALL_OUTPUT_BYTES;
+    this.#reportUnsent(isLarge && this.#account.isOpen ? outputBytes : 0);
+    const bufferBytes = inputBytes + receiveBuffer.load.memoryBytes + heldEventBytes + outputBytes;
     const transportBytes = this.#connection.socket.heldBytes ?? 0;
     this.#account.set(CONNECTION_BYTES + transportBytes + tlsBytes + authBytes + bufferBytes + this.#watchBytes);
+  }
+
+  #reportUnsent(bytes: number): void {
+    if (bytes === this.#unsentBytes) return;
+    this.#unsentBytes = bytes;
+    this.#host.unsentOutput.set(this, bytes);
   }
 
   /** Like `update`, but also recounts the connection's watches. */
@@ -152,6 +190,7 @@ export class ConnectionMemory implements MemoryConsumer {
 
   /** Releases the charge once the socket has closed. */
   close(): void {
+    this.#reportUnsent(0);
     this.#account.close();
   }
 }

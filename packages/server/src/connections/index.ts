@@ -8,4 +8,5 @@ export { RESERVED_XID_REST, withSignOf } from "./long-xids.ts";
 export { SUCCESSOR_PARK_MS } from "./parked-connections.ts";
 export { PauseReason } from "./read-control.ts";
 export { newRequest, type PendingRequest, releaseFrame } from "./receive-buffer.ts";
+export { SMALL_OUTPUT_BYTES, type UnsentOutput } from "./unsent-output.ts";
 export { WATCH_HEAP_SHARE, WatchLimit } from "./watch-limit.ts";

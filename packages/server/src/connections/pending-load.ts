@@ -6,6 +6,8 @@ export class PendingLoad {
    * The memory used by unanswered requests. It is decreased as each request is answered, so `clear` does not reset it.
    */
   memoryBytes = 0;
+  /** The memory that is reserved for the replies of large reads. */
+  replyBytes = 0;
   #largestWriteBytes = 0;
   #weight = 0;
 

@@ -3,6 +3,7 @@ import { REPLY_HEADER_BYTES } from "@vivarium/core/protocol";
 import { type Connection, freeMemory } from "@vivarium/core/runtime";
 import type { ConnectionStats, ServerStats } from "../metrics/index.ts";
 import { RESERVED_XID_REST, withSignOf } from "./long-xids.ts";
+import { SMALL_OUTPUT_BYTES } from "./unsent-output.ts";
 
 /** The parts of the server that a send buffer uses. */
 export interface SendBufferHost {
@@ -249,10 +250,11 @@ export class SendBuffer {
    * Whether unsent output is above the high-water mark, so that the connection needs backpressure. It tries a flush
    * first, because output that the socket accepts at once causes no drain event to resume on.
    */
-  needsBackpressure(): boolean {
-    if (this.#unsentBytes() <= OUTPUT_HIGH_WATER_BYTES) return false;
+  needsBackpressure(isMemoryShort = false): boolean {
+    const highWaterBytes = isMemoryShort ? SMALL_OUTPUT_BYTES : OUTPUT_HIGH_WATER_BYTES;
+    if (this.#unsentBytes() <= highWaterBytes) return false;
     this.flush();
-    return this.#unsentBytes() > OUTPUT_HIGH_WATER_BYTES;
+    return this.#unsentBytes() > highWaterBytes;
   }
 
   /** Whether unsent output exceeds the hard limit. */

@@ -154,7 +154,7 @@ for (const { name, budgetBytes, limitMib } of [
   test(`a held connection whose events exceed ${name} is closed, and gets none of them`, async () => {
     const { ensemble, leader, first, second, client } = await start();
     const { listener } = first.peer.server;
-    listener.memoryBudget.limitBytes = budgetBytes;
+    listener.memoryBudget.resize(budgetBytes);
     await second.kill();
     await leader.kill();
     await ensemble.settle();

@@ -80,7 +80,7 @@ test("the history takes at most an eighth of the memory budget, also after the b
   history.begin(0);
   fill(history, 1, 1000);
   assert.equal(history.sizeBytes, 10_000);
-  budget.limitBytes = 8000;
+  budget.resize(8000);
   fill(history, 1001, 1000);
   assert.equal(history.sizeBytes, 1000);
 });

@@ -140,7 +140,7 @@ export class EventHistory implements ChangeRecorder, ExactnessListener {
   /** The memory budget's limit can change while the server runs. */
   get #limitBytes(): number {
     const { limitBytes, budget } = this.#options;
-    return Math.min(limitBytes, budget.limitBytes * BUDGET_SHARE);
+    return Math.min(limitBytes, budget.floorBytes * BUDGET_SHARE);
   }
 
   /** Starts a chunk for a record. Returns NO_CHUNK, with the history emptied, if the record alone exceeds the limit. */

@@ -89,7 +89,7 @@ export class OutcomeHistory {
   constructor(options: OutcomeHistoryOptions) {
     const { tree, limitBytes, budget } = options;
     this.#options = options;
-    this.#ring = new RecordRing(Math.floor(Math.min(limitBytes, BUDGET_SHARE * budget.limitBytes)));
+    this.#ring = new RecordRing(Math.floor(Math.min(limitBytes, BUDGET_SHARE * budget.floorBytes)));
     tree.exactness.listen({
       begin: () => {
         tree.resultRecorder = this;

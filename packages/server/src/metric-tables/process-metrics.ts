@@ -42,8 +42,11 @@ export const processMetrics: readonly MetricDefinition[] = [
     "The value of `resident_memory_bytes` above which this server, as a leader, would now refuse writes that grow the tree.",
     ({ server }) => (server === null ? undefined : finite(writeLimitBytesOf(server))),
   ),
-  gauge("memory_budget_limit_bytes", "bytes", "The limit of the memory budget (`bufferMemoryLimit`).", ({ server }) =>
-    finite(server?.listener.memoryBudget.limitBytes ?? Infinity),
+  gauge(
+    "memory_budget_limit_bytes",
+    "bytes",
+    "The limit of the memory budget: `bufferMemoryLimit`, plus what it may borrow from the tree now.",
+    ({ server }) => finite(server?.listener.memoryBudget.limitBytes ?? Infinity),
   ),
   ...MEMORY_KINDS.flatMap((kind) => [
     gauge(

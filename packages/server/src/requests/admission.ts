@@ -2,9 +2,16 @@ import { invariant } from "@vivarium/core/base";
 import { type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
-import { type ClientConnection, PauseReason, type PendingRequest, releaseFrame } from "../connections/index.ts";
+import {
+  type ClientConnection,
+  PauseReason,
+  type PendingRequest,
+  releaseFrame,
+  SMALL_OUTPUT_BYTES,
+  type UnsentOutput,
+} from "../connections/index.ts";
 import type { ServerStats } from "../metrics/index.ts";
-import type { DataTree } from "../tree/index.ts";
+import { type DataTree, PARSED_BYTE_WEIGHT, readWeight } from "../tree/index.ts";
 import { AuthThrottle } from "./auth-throttle.ts";
 import { Backlog } from "./backlog.ts";
 import { inFlightBytes, type WriteLimits } from "./heavy-writes.ts";
@@ -13,6 +20,9 @@ import type { WriteGate } from "./write-path.ts";
 
 /** The memory overhead of a pending request, in addition to its body. */
 const REQUEST_BYTES = 256;
+/** The share of the session timeout for which a read may wait for memory. Apache's client is idle for a third, and gives up after two. */
+const MEMORY_WAIT_SHARE = 1 / 3;
+const MEMORY_CHECK_INTERVAL_MS = 250;
 
 export interface RequestLimits extends WriteLimits {
   /** Above this many unanswered requests in total, connections with pending requests are paused. 0 means no limit. */
@@ -39,6 +49,7 @@ export interface AdmissionHost {
   readonly limits: RequestLimits;
   readonly stats: ServerStats;
   readonly writeGate: WriteGate;
+  readonly unsentOutput: UnsentOutput;
   /** Processes the connection's requests in a later turn. */
   postpone(connection: ClientConnection): void;
 }
@@ -50,6 +61,7 @@ export interface AdmissionHost {
  *   paused because                              resumed when
  *   too much of its output is unsent            its socket has drained
  *   too many requests are in flight             capacity is free, or it has no pending request
+ *   its reply is large and memory is short      other clients have read theirs, or the wait has lasted too long
  *   too many heavy bytes are in flight          capacity is reserved for its write, in FIFO order
  *   it has queued too much work (`Backlog`)     it has no pending request
  *   it authenticates too often                  `AuthThrottle` allows its packet
@@ -70,6 +82,8 @@ export class Admission {
   readonly #authThrottle: AuthThrottle;
   /** Connections that wait for their sockets to drain. */
   readonly #waitingForSocket = new Set<ClientConnection>();
+  /** Connections whose next read waits for other sockets to drain, in FIFO order. */
+  readonly #waitingForMemory = new Set<ClientConnection>();
   /** Connections that wait for fewer requests to be in flight, in FIFO order. */
   readonly #queue = new Set<ClientConnection>();
   /** Connections that `next` can resume. */
@@ -91,6 +105,7 @@ export class Admission {
   readonly #largeThresholdBytes: number;
   /** Bytes of large requests that are not yet answered. */
   #largeBytes = 0;
+  #isMemoryCheckDue = false;
 
   constructor(host: AdmissionHost) {
     const { tree, clock, limits, stats } = host;
@@ -130,6 +145,64 @@ export class Admission {
     if (this.#hasCapacity(connection, request, route, body)) return false;
     connection.receiveBuffer.readControl.pause(PauseReason.admission);
     return true;
+  }
+
+  /** Like `delays`, for any read: makes it wait if memory is short and its reply would be large. */
+  delaysForMemory(connection: ClientConnection, request: PendingRequest, body: BorrowedReader): boolean {
+    const { receiveBuffer } = connection;
+    const { isShort } = this.#host.unsentOutput;
+    // After a leader change, the reads of all resumed connections are answered at once.
+    const isQueued = connection.awaitsResumption || receiveBuffer.syncs > 0;
+    const replyBytes = isShort || isQueued ? this.#largeReplyBytes(connection, request.type, body) : 0;
+    if (isShort && replyBytes > 0 && this.#waitForMemory(connection, replyBytes)) return true;
+    receiveBuffer.memoryWaitEndMs = 0;
+    request.replyBytes = isQueued ? replyBytes : 0;
+    return false;
+  }
+
+  /** Estimates the size of a reply. Returns 0 if it is small. */
+  #largeReplyBytes(caller: ClientConnection, type: number, reader: BorrowedReader): number {
+    const { tree, limits } = this.#host;
+    const bytes = readWeight(tree, { type, caller, reader, growthBytes: 0 }) - reader.remaining * PARSED_BYTE_WEIGHT;
+    return bytes > SMALL_OUTPUT_BYTES ? Math.min(bytes, limits.maxBufferBytes) : 0;
+  }
+
+  /** Pauses the connection and returns true, unless its read may go ahead. */
+  #waitForMemory(connection: ClientConnection, replyBytes: number): boolean {
+    const { receiveBuffer, session, socket, memory } = connection;
+    const { clock, stats, unsentOutput } = this.#host;
+    // A session of the gateway serves many callers, and the gateway limits their responses itself.
+    if (socket.isInProcess === true || unsentOutput.isSmallShare(memory.owner, replyBytes)) return false;
+    const nowMs = clock.monotonicMs();
+    receiveBuffer.memoryWaitEndMs ||= Math.ceil(nowMs + MEMORY_WAIT_SHARE * (session?.timeoutMs ?? 0));
+    if (nowMs >= receiveBuffer.memoryWaitEndMs) return false;
+    stats.throttleWaits++;
+    receiveBuffer.readControl.pause(PauseReason.admission);
+    if (connection.sendBuffer.needsBackpressure(true)) this.#waitingForSocket.add(connection);
+    else this.#waitingForMemory.add(connection);
+    this.#checkMemoryLater();
+    return true;
+  }
+
+  #checkMemoryLater(): void {
+    if (this.#isMemoryCheckDue) return;
+    this.#isMemoryCheckDue = true;
+    this.#host.clock.setTimer(MEMORY_CHECK_INTERVAL_MS, () => this.#checkMemory(), { background: true });
+  }
+
+  /** No drain event reports that a wait has lasted too long, or that a closed connection has freed memory. */
+  #checkMemory(): void {
+    const { unsentOutput, clock } = this.#host;
+    this.#isMemoryCheckDue = false;
+    if (this.#waitingForMemory.size === 0) return;
+    unsentOutput.shedStalled(MEMORY_CHECK_INTERVAL_MS);
+    const nowMs = clock.monotonicMs();
+    for (const connection of this.#waitingForMemory) {
+      if (unsentOutput.isShort && nowMs < connection.receiveBuffer.memoryWaitEndMs) continue;
+      this.#waitingForMemory.delete(connection);
+      this.wake(connection);
+    }
+    this.#checkMemoryLater();
   }
 
   #hasCapacity(connection: ClientConnection, request: PendingRequest, route: Route, body: BorrowedReader): boolean {
@@ -175,6 +248,7 @@ export class Admission {
     this.#heavyBytes += request.heavyBytes;
     if (this.#reserved.size > 0) this.#endReservation(connection);
     connection.receiveBuffer.load.memoryBytes += request.size + REQUEST_BYTES;
+    connection.receiveBuffer.load.replyBytes += request.replyBytes;
     if (request.xid > 0) {
       connection.receiveBuffer.outstanding++;
       this.outstanding++;
@@ -224,6 +298,7 @@ export class Admission {
     if (request.size > this.#largeThresholdBytes) this.#largeBytes -= request.size;
     this.#inProcess--;
     connection.receiveBuffer.load.memoryBytes -= request.size + REQUEST_BYTES;
+    connection.receiveBuffer.load.replyBytes -= request.replyBytes;
     invariant(this.#inProcess >= 0, "a request is answered once");
     if (request.xid > 0) {
       connection.receiveBuffer.outstanding--;
@@ -263,7 +338,8 @@ export class Admission {
 
   /** Checks a connection between two requests. If it must wait, pauses it and returns true. See `next`. */
   pauseIfNeeded(connection: ClientConnection): boolean {
-    if (connection.sendBuffer.needsBackpressure()) this.#waitingForSocket.add(connection);
+    if (connection.sendBuffer.needsBackpressure(this.#host.unsentOutput.isShort))
+      this.#waitingForSocket.add(connection);
     else if (this.#isFullFor(connection)) this.#queue.add(connection);
     else return false;
     const { readControl } = connection.receiveBuffer;
@@ -297,13 +373,14 @@ export class Admission {
   /** The next connection that can be read again, if there is one. */
   next(): ClientConnection | undefined {
     // Fast path: usually no connection is waiting.
-    if (this.#ready.size === 0 && this.#queue.size === 0) return undefined;
-    return this.#nextOf(this.#ready) ?? this.#nextOf(this.#queue);
+    if (this.#ready.size === 0 && this.#queue.size === 0 && this.#waitingForMemory.size === 0) return undefined;
+    return this.#nextOf(this.#waitingForMemory) ?? this.#nextOf(this.#ready) ?? this.#nextOf(this.#queue);
   }
 
   #nextOf(waiting: Set<ClientConnection>): ClientConnection | undefined {
     for (const connection of waiting) {
       if (waiting === this.#queue && this.#isFullFor(connection)) return undefined;
+      if (waiting === this.#waitingForMemory && this.#host.unsentOutput.isShort) return undefined;
       waiting.delete(connection);
       if (this.pauseIfNeeded(connection)) continue;
       connection.receiveBuffer.readControl.clear(PauseReason.admission);
@@ -316,9 +393,11 @@ export class Admission {
   forget(connection: ClientConnection): void {
     this.#stoppedWriters?.delete(connection);
     this.#waitingForSocket.delete(connection);
+    this.#waitingForMemory.delete(connection);
     this.#queue.delete(connection);
     this.#ready.delete(connection);
     connection.receiveBuffer.load.clear();
+    connection.receiveBuffer.memoryWaitEndMs = 0;
     this.#heavyQueue.delete(connection);
     this.#endReservation(connection);
     this.#authThrottle.forget(connection);

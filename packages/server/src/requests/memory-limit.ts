@@ -1,4 +1,4 @@
-import { type MemoryBudget, splitMemory } from "@vivarium/core/base";
+import { type MemoryBudget, splitMemory, unusedByTree } from "@vivarium/core/base";
 import type { LogThrottle, MemoryGauge } from "@vivarium/core/runtime";
 import { type DataTree, ZNODE_BYTES } from "../tree/index.ts";
 
@@ -6,7 +6,7 @@ export interface MemoryLimitOptions {
   gauge: MemoryGauge;
   settings: Parameters<typeof splitMemory>[0];
   budget: Pick<MemoryBudget, "usedBytes">;
-  tree: Pick<DataTree, "sizeBytes" | "peakSizeBytes">;
+  tree: Pick<DataTree, "sizeBytes" | "peakSizeBytes" | "memoryBytes">;
   log: Pick<LogThrottle, "warn">;
 }
 
@@ -18,12 +18,6 @@ const REFUSED_BYTES = 64 << 10;
 const SPARE_ADDRESS_BYTES = 256 << 20;
 /** If the process grows by this share in spite of the limit, the tree is not reusing memory and must stop growing. */
 const TOLERANCE = 0.02;
-/**
- * A tree smaller than this fraction of the data memory limit may grow until the process reaches `memoryLimit` itself.
- * The allocator retains much of the memory freed after a burst of buffers, which must not make a nearly empty server
- * refuse writes.
- */
-const SMALL_TREE_SHARE = 1 / 4;
 
 /**
  * Refuses writes that grow the tree while the process uses too much memory, before the operating system kills it.
@@ -93,11 +87,15 @@ export class MemoryLimit {
   }
 }
 
-/** The resident size above which the tree may not grow. */
+/**
+ * The resident size above which the tree may not grow. The allocator retains much of the memory that clients have freed,
+ * which must not fail the writes of a tree that is smaller than its part.
+ */
 function residentLimitBytes({ gauge, tree, settings, budget }: Omit<MemoryLimitOptions, "log">): number {
-  const { processBytes, dataBytes } = splitMemory(settings, gauge.totalBytes);
-  const isSmall = tree.sizeBytes < SMALL_TREE_SHARE * dataBytes;
-  return isSmall ? processBytes : Math.min(dataBytes + budget.usedBytes, processBytes);
+  const split = splitMemory(settings, gauge.totalBytes);
+  const { processBytes, dataBytes } = split;
+  if (unusedByTree(split, tree.memoryBytes) > 0) return processBytes;
+  return Math.min(dataBytes + budget.usedBytes, processBytes);
 }
 
 /**

@@ -46,7 +46,12 @@ export abstract class BaseServer {
     this.diskMonitor = new DiskMonitor({ ...options, clock: environment.clock, onFault: this.termination.fault });
     this.#directorySizes = this.diskMonitor.directorySizes(() => this.openDatabase?.storage);
     this.options = { ...options, environment: { ...environment, disk: this.diskMonitor.monitored(environment.disk) } };
-    this.port = new ClientPort({ ...this.options, stats: this.stats, status: () => this.status() });
+    this.port = new ClientPort({
+      ...this.options,
+      stats: this.stats,
+      status: () => this.status(),
+      treeBytes: () => this.openDatabase?.tree.memoryBytes ?? 0,
+    });
   }
 
   abstract status(): ServerStatus;

@@ -32,6 +32,8 @@ export interface ClientPortOptions {
   /** Returns the current server status. Called for each four-letter word. */
   status: () => ServerStatus;
   answerFourLetterWord: FourLetterWordHandler;
+  /** Returns the memory that the current tree takes. */
+  treeBytes: () => number;
 }
 
 export interface Address {
@@ -62,6 +64,7 @@ export class ClientPort {
       config,
       budget: environment.budget,
       gauge: environment.memory,
+      treeBytes: options.treeBytes,
       clock,
       log,
     });

@@ -4,6 +4,9 @@ import { MemoryBudget } from "@vivarium/core/base";
 import { unlimitedMemory, VirtualClock } from "@vivarium/core/runtime";
 import { MemoryMonitor } from "./memory-monitor.ts";
 
+const QUIET = { log: { warn() {} }, treeBytes: () => 0 };
+const MIB = 1 << 20;
+
 for (const [when, residentBytes, garbageBytes, expected] of [
   ["far below the limit", 100e6, 50e6, 0],
   ["near the limit with little garbage", 400e6, 5e6, 0],
@@ -17,10 +20,10 @@ for (const [when, residentBytes, garbageBytes, expected] of [
       collections++;
       allocatedBytes = 0;
     };
-    const collector = { allocatedBytes: () => allocatedBytes, collect };
+    const collector = { allocatedBytes: () => allocatedBytes, heapUsedBytes: () => 0, collect };
     const gauge = { ...unlimitedMemory, totalBytes: 1e9, residentBytes: () => residentBytes, collector };
     const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
-    const monitor = new MemoryMonitor({ config, budget: new MemoryBudget(), gauge, clock, log: { warn() {} } });
+    const monitor = new MemoryMonitor({ config, budget: new MemoryBudget(), gauge, clock, ...QUIET });
     monitor.start();
     await clock.run(5000);
     monitor.stop();
@@ -34,11 +37,11 @@ test("garbage is collected within an event-loop turn that allocates and frees ma
   const collect = () => {
     allocatedBytes = 0;
   };
-  const collector = { allocatedBytes: () => allocatedBytes, collect };
+  const collector = { allocatedBytes: () => allocatedBytes, heapUsedBytes: () => 0, collect };
   const gauge = { ...unlimitedMemory, totalBytes: 1e9, residentBytes: () => 400e6, collector };
   const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
   const budget = new MemoryBudget();
-  new MemoryMonitor({ config, budget, gauge, clock: new VirtualClock(), log: { warn() {} } }).start();
+  new MemoryMonitor({ config, budget, gauge, clock: new VirtualClock(), ...QUIET }).start();
   const account = budget.open({ kind: "gateway" });
   for (let i = 0; i < 200; i++) {
     allocatedBytes += 1e6;
@@ -54,11 +57,103 @@ for (const [residentBytes, limitBytes] of [
   [400e6, 62.5e6],
   [490e6, 37.5e6],
 ] as const) {
-  test(`a process of ${residentBytes} bytes with a limit of 500 MB has a budget of ${limitBytes} bytes`, () => {
+  test(`a process of ${residentBytes} bytes with a limit of 500 MB has a floor of ${limitBytes} bytes`, () => {
     const gauge = { ...unlimitedMemory, totalBytes: 1e9, residentBytes: () => residentBytes };
     const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
     const budget = new MemoryBudget();
-    new MemoryMonitor({ config, budget, gauge, clock: new VirtualClock(), log: { warn() {} } }).start();
-    assert.equal(budget.limitBytes, limitBytes);
+    new MemoryMonitor({ config, budget, gauge, clock: new VirtualClock(), ...QUIET }).start();
+    assert.equal(budget.floorBytes, limitBytes);
+  });
+}
+
+/** A monitor in a container of 1 GiB, with a heap of 560 MiB. The test sets the sizes in `use`, in MiB. */
+function monitorContainer({ collectionMs = 0 } = {}) {
+  const clock = new VirtualClock();
+  const use = { resident: 100, tree: 0, heap: 30, liveHeap: 30, collections: 0 };
+  let pausedMs = 0;
+  const heapUsedBytes = () => use.heap * MIB;
+  const collect = () => {
+    use.heap = use.liveHeap;
+    use.collections++;
+    pausedMs += collectionMs;
+  };
+  const gauge = {
+    ...unlimitedMemory,
+    totalBytes: 1024 * MIB,
+    heapBytes: 560 * MIB,
+    residentBytes: () => use.resident * MIB,
+    collector: { allocatedBytes: heapUsedBytes, heapUsedBytes, collect },
+  };
+  const monotonicMs = clock.monotonicMs.bind(clock);
+  const pausingClock = {
+    monotonicMs: () => monotonicMs() + pausedMs,
+    setTimer: clock.setTimer.bind(clock),
+  };
+  const budget = new MemoryBudget();
+  const config = { memoryLimit: 0.9, bufferMemoryLimit: 0.15 };
+  new MemoryMonitor({ ...QUIET, config, budget, gauge, clock: pausingClock, treeBytes: () => use.tree * MIB }).start();
+  const connect = (count: number) => {
+    for (let i = 0; i < count; i++) budget.open({ kind: "clients", owner: `${i}`, shed() {} }).charge(52 << 10);
+  };
+  return { clock, use, budget, connect, limitMib: () => Math.round(budget.limitBytes / MIB) };
+}
+
+for (const [title, sizes, expectedMib] of [
+  ["an empty tree", {}, 570],
+  ["a tree of 200 MiB", { tree: 200, resident: 300 }, 370],
+  ["a full tree", { tree: 440, resident: 530 }, 138],
+  ["memory that the allocator has kept", { resident: 750 }, 570],
+  ["a process that is far into its slack", { resident: 826 }, 319],
+  ["a process near its limit", { resident: 900 }, 69],
+  ["a heap that is full of garbage", { heap: 450 }, 570],
+  ["a heap that is full of live objects", { heap: 450, liveHeap: 400 }, 138],
+] as const) {
+  test(`with ${title}, the budget has ${expectedMib} MiB in a container of 1 GiB`, async () => {
+    const { clock, use, connect, limitMib } = monitorContainer();
+    connect(3000);
+    Object.assign(use, sizes);
+    await clock.run(5000);
+    assert.equal(limitMib(), expectedMib);
+  });
+}
+
+test("memory that a tree has used is not lent after a delete or a SNAP sync", async () => {
+  const { clock, use, limitMib } = monitorContainer();
+  for (const tree of [200, 0]) {
+    use.tree = tree;
+    await clock.run(1000);
+    assert.equal(limitMib(), 370);
+  }
+});
+
+test("a growing tree takes its memory back in small steps", async () => {
+  const { clock, use, budget, connect, limitMib } = monitorContainer();
+  connect(10_000);
+  assert.equal(budget.shedCountOf("clients"), 0);
+  use.tree = 440;
+  let mostPerStep = 0;
+  for (let step = 0; step < 150; step++) {
+    const before = budget.shedCountOf("clients");
+    await clock.run(20);
+    mostPerStep = Math.max(mostPerStep, budget.shedCountOf("clients") - before);
+  }
+  assert.deepEqual([limitMib(), mostPerStep], [138, 158]);
+});
+
+for (const [collectionMs, expected] of [
+  [10, 10],
+  [300, 1],
+] as const) {
+  test(`near the limit, one turn has ${expected} forced collections of ${collectionMs} ms`, async () => {
+    const { clock, use, budget } = monitorContainer({ collectionMs });
+    use.resident = 850;
+    await clock.run(1000);
+    const account = budget.open({ kind: "gateway" });
+    for (let round = 0; round < 10; round++) {
+      use.heap += 100;
+      account.charge(4 * MIB);
+      account.release(4 * MIB);
+    }
+    assert.equal(use.collections, expected);
   });
 }

@@ -1,4 +1,11 @@
-import { bufferLimitAt, type MemoryBudget, splitMemory } from "@vivarium/core/base";
+import {
+  borrowableBytes,
+  bufferLimitAt,
+  limitsBorrowing,
+  type MemoryBudget,
+  slackOf,
+  splitMemory,
+} from "@vivarium/core/base";
 import type { Clock, LogThrottle, MemoryGauge, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 
@@ -23,18 +30,24 @@ const GARBAGE_SHARE = 0.04;
 const MIN_GARBAGE_BYTES = 20 << 20;
 /** After a garbage collection, the next one is delayed by this multiple of its duration. */
 const COOLDOWN_FACTOR = 3;
+/** Near the limit, the next collection is delayed only by as much as the last one took longer than this. */
+const SHORT_COLLECTION_MS = 50;
+/** The most memory that one step takes back from consumers. It can be that of 2,000 connections. */
+const RECLAIM_STEP_BYTES = 8 << 20;
 
 export interface MemoryMonitorOptions {
   readonly config: Pick<ServerConfig, "memoryLimit" | "bufferMemoryLimit">;
   readonly budget: MemoryBudget;
   readonly gauge: MemoryGauge;
-  readonly clock: Clock;
+  /** Returns the memory that the current tree takes. */
+  treeBytes(): number;
+  readonly clock: Pick<Clock, "monotonicMs" | "setTimer">;
   readonly log: Pick<LogThrottle, "warn">;
 }
 
 /**
- * Adjusts the limit of the memory budget to the configuration and the container's memory limit, and logs each consumer
- * that is disconnected to free memory.
+ * Adjusts the limit of the memory budget to the configuration, the container's memory limit and the size of the tree, and
+ * logs each consumer that is disconnected to free memory. See docs/internals/memory.md#borrowed-memory.
  *
  * It also collects garbage while the process is close to its limit. V8 does not know `memoryLimit`, and lets dropped
  * buffers and watches pile up to several times the live data.
@@ -44,20 +57,23 @@ export class MemoryMonitor {
   #timer: Timer | null = null;
   /** The lowest allocated size seen since the last collection. */
   #liveBytes = 0;
-  #cooldownUntilMs = 0;
+  /** The same for the heap alone. */
+  #liveHeapBytes = 0;
+  #peakTreeBytes = 0;
+  #lastCollection = { endMs: 0, durationMs: 0 };
   /** The difference, at the last check, between RSS and the threshold at which garbage is collected. */
   #headroomBytes = 0;
 
   constructor(options: MemoryMonitorOptions) {
     const { config, budget, gauge, log } = options;
     this.#options = options;
-    budget.limitBytes = splitMemory(config, gauge.totalBytes).bufferBytes;
-    budget.onShed = ({ kind, owner }, bytes) =>
-      log.warn(`the memory budget is exhausted; disconnected its largest consumer (${kind})`, {
+    budget.resize(splitMemory(config, gauge.totalBytes).bufferBytes);
+    budget.onShed = ({ kind, owner }, bytes, reason) =>
+      log.warn(`${reason} (${kind})`, {
         owner,
         bytes,
         limitBytes: budget.limitBytes,
-        advice: "check why it holds so much, or raise bufferMemoryLimit",
+        advice: "check why it holds so much, or give the server more memory",
       });
   }
 
@@ -78,36 +94,63 @@ export class MemoryMonitor {
   }
 
   #tick(): void {
-    const { config, budget, gauge, clock } = this.#options;
     this.#checkProcess();
-    budget.limitBytes = bufferLimitAt(splitMemory(config, gauge.totalBytes), gauge.residentBytes());
-    const delayMs = Math.min(Math.max(this.#headroomBytes / GROWTH_BYTES_PER_MS, MIN_INTERVAL_MS), MAX_INTERVAL_MS);
-    this.#timer = clock.setTimer(Math.floor(delayMs), () => this.#tick(), { background: true });
+    const isReclaiming = this.#resizeBudget();
+    const safeMs = isReclaiming ? 0 : this.#headroomBytes / GROWTH_BYTES_PER_MS;
+    const delayMs = Math.min(Math.max(safeMs, MIN_INTERVAL_MS), MAX_INTERVAL_MS);
+    this.#timer = this.#options.clock.setTimer(Math.floor(delayMs), () => this.#tick(), { background: true });
+  }
+
+  /** Returns whether consumers hold more than they may, which later steps take back. */
+  #resizeBudget(): boolean {
+    const { config, budget, gauge, treeBytes } = this.#options;
+    const split = splitMemory(config, gauge.totalBytes);
+    const residentBytes = gauge.residentBytes();
+    this.#peakTreeBytes = Math.max(this.#peakTreeBytes, treeBytes());
+    const floorBytes = bufferLimitAt(split, residentBytes);
+    const heapShare = this.#liveHeapBytes / gauge.heapBytes;
+    const borrowedBytes = borrowableBytes(split, { treeBytes: this.#peakTreeBytes, residentBytes, heapShare });
+    const keptBytes = Math.min(budget.limitBytes, budget.usedBytes) - RECLAIM_STEP_BYTES - floorBytes;
+    budget.resize(floorBytes, Math.max(borrowedBytes, keptBytes));
+    return keptBytes > borrowedBytes;
   }
 
   #checkProcess(): void {
-    const { config, gauge } = this.#options;
-    const { processBytes, bufferBytes, dataBytes } = splitMemory(config, gauge.totalBytes);
+    const { config, budget, gauge } = this.#options;
+    const split = splitMemory(config, gauge.totalBytes);
+    const { processBytes, bufferBytes, dataBytes } = split;
     const garbageBytes = Math.max(GARBAGE_SHARE * Math.min(processBytes, gauge.totalBytes), MIN_GARBAGE_BYTES);
     const residentBytes = gauge.residentBytes();
+    const borrowedBytes = Math.max(0, budget.usedBytes - bufferBytes);
+    // Borrowed memory is not garbage, so it postpones collections, but only until the borrowing would be reduced.
+    const ownBytes = residentBytes - Math.min(borrowedBytes, slackOf(split) / 2);
     // Collection starts below the limit at which the tree stops growing, so that garbage does not use memory meant for
     // the tree.
-    this.#headroomBytes = dataBytes - garbageBytes - residentBytes;
-    // Once the safety margin is in use, memory matters more than the time that collections take.
-    if (residentBytes > dataBytes + bufferBytes && residentBytes < processBytes) this.#cooldownUntilMs = 0;
-    if (this.#headroomBytes < 0) this.#collectAbove(garbageBytes);
+    this.#headroomBytes = dataBytes - garbageBytes - ownBytes;
+    const heapUsedBytes = gauge.collector?.heapUsedBytes() ?? 0;
+    this.#liveHeapBytes = Math.min(this.#liveHeapBytes, heapUsedBytes);
+    // Only a collection shows how much of a full heap is live.
+    if (borrowedBytes > 0 && limitsBorrowing(heapUsedBytes / gauge.heapBytes))
+      this.#headroomBytes = Math.min(this.#headroomBytes, -1);
+    // Once the safety margin is in use, memory matters more than the time that short collections take.
+    const isUrgent = ownBytes > dataBytes + bufferBytes && residentBytes < processBytes;
+    if (this.#headroomBytes < 0) this.#collectAbove(garbageBytes, isUrgent);
   }
 
-  #collectAbove(garbageBytes: number): void {
+  #collectAbove(garbageBytes: number, isUrgent: boolean): void {
     const { gauge, clock } = this.#options;
-    if (gauge.collector === undefined) return;
-    const allocatedBytes = gauge.collector.allocatedBytes();
+    const { collector } = gauge;
+    if (collector === undefined) return;
+    const allocatedBytes = collector.allocatedBytes();
     this.#liveBytes = Math.min(this.#liveBytes, allocatedBytes);
     const startMs = clock.monotonicMs();
-    if (allocatedBytes - this.#liveBytes < garbageBytes || startMs < this.#cooldownUntilMs) return;
-    gauge.collector.collect();
+    const { endMs: lastEndMs, durationMs } = this.#lastCollection;
+    const cooldownMs = isUrgent ? durationMs - SHORT_COLLECTION_MS : COOLDOWN_FACTOR * durationMs;
+    if (allocatedBytes - this.#liveBytes < garbageBytes || startMs < lastEndMs + cooldownMs) return;
+    collector.collect();
     const endMs = clock.monotonicMs();
-    this.#cooldownUntilMs = endMs + COOLDOWN_FACTOR * (endMs - startMs);
-    this.#liveBytes = gauge.collector.allocatedBytes();
+    this.#lastCollection = { endMs, durationMs: endMs - startMs };
+    this.#liveBytes = collector.allocatedBytes();
+    this.#liveHeapBytes = collector.heapUsedBytes();
   }
 }

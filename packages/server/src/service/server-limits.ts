@@ -26,7 +26,7 @@ export function multiReadRequestLimit(config: ServerConfig, budgetBytes: number)
 
 /**
  * Derives the request limits from the configuration and the available memory.
- * @param budgetBytes the limit of the memory budget
+ * @param budgetBytes the floor of the memory budget
  * @param writeWindowBytes in an ensemble, the memory for this member's writes in flight
  */
 export function requestLimits(

@@ -9,7 +9,7 @@ const MAX_BUDGET_SHARE = 1 / 4;
 const SESSIONS_PER_ADDRESS = 100;
 
 export interface SessionFloodLimitOptions {
-  readonly budget: Pick<MemoryBudget, "limitBytes">;
+  readonly budget: Pick<MemoryBudget, "floorBytes">;
   /** The longest time that a session outlives its connection. */
   readonly periodMs: number;
   /** Sessions that this server knows, with or without a connection. */
@@ -38,7 +38,7 @@ export class SessionFloodLimit {
       this.#opened.clear();
       this.#periodEndMs = nowMs + periodMs;
     }
-    if (sessionCount() * SESSION_BYTES <= MAX_BUDGET_SHARE * budget.limitBytes) return true;
+    if (sessionCount() * SESSION_BYTES <= MAX_BUDGET_SHARE * budget.floorBytes) return true;
     const client = clientKeyOf(address);
     const opened = this.#opened.get(client) ?? 0;
     if (opened >= SESSIONS_PER_ADDRESS) return false;

@@ -176,6 +176,11 @@ export class DataTree {
     return this.nodes.approximateDataSize + this.nodes.size * ZNODE_BYTES + this.heapBytes;
   }
 
+  /** The memory that the tree has allocated, including free slots. Do not read it while a transaction is applied. */
+  get memoryBytes(): number {
+    return this.nodes.memoryBytes + this.heapBytes;
+  }
+
   /**
    * The largest `sizeBytes` so far. A delete frees memory for reuse, but the process may not return it to the system.
    */

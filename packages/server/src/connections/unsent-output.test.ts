@@ -1,0 +1,139 @@
+// While unsent replies fill the memory budget, large reads wait, and no client that reads is disconnected.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  create,
+  exists,
+  getData,
+  ping,
+  type RawClient,
+  type Request,
+  setData,
+  sync,
+  watchAll,
+} from "@vivarium/test-support";
+import { TestBed } from "../service/testing/test-bed.ts";
+
+const BUDGET_BYTES = 16 << 20;
+const SESSION_MS = 60_000;
+const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
+
+/** A server with a node of 900 kB and one of 10 kB. Without a limit on the process, its budget borrows nothing. */
+async function startServer() {
+  const limits = { memoryLimit: 0, bufferMemoryLimit: BUDGET_BYTES, maxClientCnxns: 0, maxSessionTimeout: SESSION_MS };
+  const bed = await TestBed.start(limits);
+  const owner = await bed.client({ timeOut: SESSION_MS });
+  await owner.call(create("/large", { data: new Uint8Array(900_000) }));
+  await owner.call(create("/small", { data: new Uint8Array(10_000) }));
+  const connect = async (count: number, addressOf = (_index: number) => "10.0.1.1", timeOut = SESSION_MS) => {
+    const clients: RawClient[] = [];
+    for (let i = 0; i < count; i++) clients.push(await bed.client({ address: addressOf(i), timeOut }));
+    return clients;
+  };
+  /** Opens connections that each ask for the large node and read nothing, until memory is short. */
+  const fillMemory = async () => {
+    const holders: RawClient[] = [];
+    while (!bed.server.listener.unsentOutput.isShort) {
+      const holder = await bed.client({ address: "10.0.1.1", timeOut: SESSION_MS });
+      holder.connection.pause();
+      holder.send(getData("/large"));
+      await bed.settle();
+      holders.push(holder);
+    }
+    return holders;
+  };
+  return { bed, connect, fillMemory, shedCount: () => bed.running.status().budget.shedCountOf("clients") };
+}
+
+const HERDS: [title: string, requests: Request[], addressOf?: (index: number) => string][] = [
+  ["read a large node from one address", [getData("/large")]],
+  ["read a large node from many addresses", [getData("/large")], (index) => `10.0.2.${index}`],
+  ["read many small nodes", times(200, () => getData("/small"))],
+  ["read a large node behind a sync", [setData("/", ""), sync("/"), getData("/large")]],
+];
+
+for (const [title, requests, addressOf] of HERDS) {
+  test(`60 clients that ${title} at once all get their replies, which do not fit into the budget together`, async () => {
+    const { bed, connect, shedCount } = await startServer();
+    const clients = await connect(60, addressOf);
+    Object.assign(bed.network, { latencyMs: () => 50 });
+    bed.disk.syncDelayMs = 20;
+    for (const client of clients) client.sendBatch(...requests);
+    await bed.clock.run(5000);
+    assert.deepEqual(new Set(clients.map(({ replies }) => replies.length)), new Set([requests.length]));
+    assert.equal(shedCount(), 0);
+    assert.equal(bed.server.listener.unsentOutput.isShort, false);
+    await bed.stop();
+  });
+}
+
+const REQUESTS: [title: string, request: Request, waits: boolean, address?: string][] = [
+  ["a large read", getData("/large"), true],
+  ["a large read from an address that has little output", getData("/large"), false, "10.0.3.1"],
+  ["a small read", getData("/small"), false],
+  ["the Stat of a large node", exists("/large"), false],
+  ["a ping", ping, false],
+  ["a write", setData("/small", "x"), false],
+  ["a long setWatches", watchAll(times(3000, (i) => `/watched-${i}`)), false],
+];
+
+for (const [title, request, waits, address = "10.0.1.1"] of REQUESTS) {
+  test(`${title} ${waits ? "waits" : "does not wait"} while memory is short`, async () => {
+    const { bed, connect, fillMemory } = await startServer();
+    const [client] = (await connect(1, () => address)) as [RawClient];
+    const holders = await fillMemory();
+    client.send(request);
+    await bed.clock.run(100);
+    assert.equal(client.replies.length, waits ? 0 : 1);
+    for (const { connection } of holders) connection.resume();
+    await bed.settle();
+    assert.equal(client.replies.length, 1);
+    await bed.stop();
+  });
+}
+
+test("clients that read nothing are disconnected only while a read waits, and only as many as necessary", async () => {
+  const { bed, connect, fillMemory, shedCount } = await startServer();
+  const holders = await fillMemory();
+  await bed.clock.run(20_000);
+  assert.equal(shedCount(), 0);
+  const [client] = (await connect(1)) as [RawClient];
+  client.send(getData("/large"));
+  await bed.clock.run(9000);
+  assert.deepEqual([client.replies.length, shedCount()], [0, 0]);
+  await bed.clock.run(2000);
+  assert.equal(client.replies.length, 1);
+  assert.ok(shedCount() > 0 && shedCount() < holders.length / 2, `${shedCount()} of ${holders.length} were shed`);
+  assert.match(bed.logged("warn").join(), /disconnected a client that does not read its replies/);
+  await bed.stop();
+});
+
+test("a read waits for at most a third of its session's timeout, and the session of a dead client then expires", async () => {
+  const { bed, connect, fillMemory } = await startServer();
+  const [alive, dead] = (await connect(2, undefined, 3000)) as [RawClient, RawClient];
+  await dead.call(create("/ephemeral", { mode: 1 }));
+  await fillMemory();
+  dead.connection.pause();
+  dead.sendBatch(...times(50, () => getData("/large")));
+  alive.send(getData("/large"));
+  await bed.clock.run(900);
+  assert.equal(alive.replies.length, 0);
+  await bed.clock.run(400);
+  assert.equal(alive.replies.length, 1);
+  await bed.clock.run(3000);
+  assert.equal(await (await bed.client()).outcome(exists("/ephemeral")), "NONODE");
+  await bed.stop();
+});
+
+test("a client that half-closes its connection while its read waits still gets the reply", async () => {
+  const { bed, connect, fillMemory } = await startServer();
+  const [client] = (await connect(1)) as [RawClient];
+  const holders = await fillMemory();
+  client.send(getData("/large"));
+  client.connection.end();
+  await bed.settle();
+  for (const { connection } of holders) connection.destroy();
+  await bed.clock.run(500);
+  assert.deepEqual([client.replies.length, client.isClosed], [1, true]);
+  await bed.stop();
+});
