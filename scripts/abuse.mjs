@@ -5,15 +5,16 @@ import { parseArgs } from "node:util";
 import { switchToNode } from "./node-versions.mjs";
 import { setup } from "./setup.mjs";
 
-const USAGE = `usage: npm run abuse -- [--seconds 1200] [--only single,memory,http] [--attack REGEXP] [--list]
+const USAGE = `usage: npm run abuse -- [--seconds 1200] [--only single,memory,http,borrowing] [--attack REGEXP] [--list]
                         [--turn-ms 1000] [--limit-mb 512] [--deadline-seconds 60] [--node VERSION]
                         [--seed N] [--shape JSON]
 
   single  One attack at a time, in a random order. --attack selects them by name, and without --seconds runs each once.
   memory  All attacks on memory at once, with a full tree and a paused follower.
-  http    Generated HTTP requests. --seed and --shape select them.`;
+  http    Generated HTTP requests. --seed and --shape select them.
+  borrowing  Clients borrow the memory of the tree, which then grows. It runs once, and only if --only names it.`;
 /** How the parts divide the time. */
-const WEIGHTS = { single: 4, memory: 1, http: 1 };
+const WEIGHTS = { single: 4, memory: 1, http: 1, borrowing: 1 };
 const { values } = parseArgs({
   options: {
     seconds: { type: "string" },
@@ -65,6 +66,7 @@ if (values.list) {
 const runners = {
   single: (options) => tests.runSingleAttacks(attacks, runsEachOnce ? options : { ...options, seed }),
   memory: tests.runMemoryAttacks,
+  borrowing: tests.runBorrowingCases,
   http: (options) =>
     tests.runHttpAttacks({ ...options, seed, restrictions: tests.parseRestrictions(values.shape ?? "{}") }),
 };

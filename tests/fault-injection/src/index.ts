@@ -1,6 +1,7 @@
 // Fault-injection tests against real server processes: crashes, malformed input and resource exhaustion.
 export { describeTurn, longerTurn, NO_TURN } from "./abuse/attacked-ensemble.ts";
 export { parseRestrictions } from "./abuse/http-grammar.ts";
+export { runBorrowingCases } from "./abuse/run-borrowing-cases.ts";
 export { runHttpAttacks } from "./abuse/run-http-attacks.ts";
 export { runMemoryAttacks } from "./abuse/run-memory-attacks.ts";
 export { runSingleAttacks, selectAttacks } from "./abuse/run-single-attacks.ts";

@@ -186,6 +186,10 @@ export class AttackedEnsemble {
     return (this.#servers[1] as Server).process;
   }
 
+  get followerTarget(): Target {
+    return (this.#servers[1] as Server).target;
+  }
+
   get leaderLogLines(): number {
     return this.#leader.logLines;
   }

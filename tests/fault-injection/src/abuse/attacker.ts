@@ -78,8 +78,8 @@ export class Attacker {
   }
 }
 
-export function connectFrame(sessionId: bigint): Uint8Array {
-  const request = { protocolVersion: 0, lastZxidSeen: 0, timeOut: 10_000, sessionId, passwd: new Uint8Array(16) };
+export function connectFrame(sessionId: bigint, timeOut = 10_000): Uint8Array {
+  const request = { protocolVersion: 0, lastZxidSeen: 0, timeOut, sessionId, passwd: new Uint8Array(16) };
   const record = encode(ConnectRequest, request);
   const length = Buffer.alloc(4);
   length.writeInt32BE(record.length);

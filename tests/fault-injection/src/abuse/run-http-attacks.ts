@@ -180,11 +180,11 @@ class ServerRun {
     return unchargedGrowth(idle, held) > NOISE_BYTES + effort.connections * CONNECTION_BYTES;
   }
 
-  /** @throws Error if the connections hold more than the entire budget and their fixed amount. */
+  /** @throws Error if the connections hold more than their fixed amount, besides the budget and what it has borrowed. */
   async #checkBound(shape: Shape): Promise<void> {
     const { idle, held } = await this.#repeat(shape, FULL);
     const heldBytes = held.liveBytes - idle.liveBytes;
-    const allowedBytes = BUDGET_BYTES + FULL.connections * CONNECTION_BYTES;
+    const allowedBytes = Math.max(BUDGET_BYTES, held.chargedBytes) + FULL.connections * CONNECTION_BYTES;
     if (heldBytes <= allowedBytes) return;
     throw new Error(
       `${FULL.connections} connections hold ${megabytes(heldBytes)}, of which the server has charged ` +

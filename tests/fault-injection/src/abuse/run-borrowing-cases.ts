@@ -1,0 +1,199 @@
+/** Tests that clients which have borrowed the tree's memory take no server above its limit, and cause no election. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect as connectTls, createSecureContext } from "node:tls";
+import { ErrorCode } from "@vivarium/core/protocol";
+import { create, watchAll } from "@vivarium/test-support";
+import { CheckingClient } from "@vivarium/test-support/processes";
+import { certificates } from "../fuzz/certificates.ts";
+import {
+  type AbuseOptions,
+  AttackedEnsemble,
+  longerTurn,
+  NO_TURN,
+  type Turn,
+  untilConclusive,
+} from "./attacked-ensemble.ts";
+import { Attacker, connectFrame, frame, type Target, times, untilEvent } from "./attacker.ts";
+import { createAttackedNodes } from "./memory-attacks.ts";
+import { megabytes, metricsOf } from "./server-memory.ts";
+import { runClientRound, wellBehavedClients } from "./well-behaved-clients.ts";
+
+/** The idle clients send no pings. */
+const SESSION_MS = 600_000;
+const VALUE_BYTES = 100_000;
+/** The share of a server's memory budget that its clients take. */
+const USED_SHARE = 0.9;
+const secureContext = createSecureContext(certificates("bob"));
+
+/** Each connects a few clients. TLS makes many small allocations, and a partial frame makes one that is large. */
+const BORROWERS: Readonly<Record<string, (attacker: Attacker) => Promise<unknown>[]>> = {
+  "idle TLS clients": (attacker) =>
+    times(50, () => {
+      const socket = connectTls({
+        secureContext,
+        socket: attacker.send(attacker.target.securePort),
+        servername: "localhost",
+      });
+      socket.on("error", () => {}).write(connectFrame(0n, SESSION_MS));
+      return untilEvent(socket, "data");
+    }),
+  "partial frames": (attacker) =>
+    times(4, () =>
+      untilEvent(attacker.send(attacker.target.port, connectFrame(0n, SESSION_MS), PARTIAL).resume(), "data"),
+    ),
+};
+const PARTIAL = frame(watchAll(["/".repeat(1_000_000)])).subarray(0, -1);
+
+const CASES: Readonly<Record<string, (run: CaseRun) => Promise<void>>> = {
+  async "borrow and leave beside a tree of a fifth of the limit"(run) {
+    await run.growTree(1 / 5);
+    (await run.borrow(run.ensemble.target)).endRound();
+    await run.growTree(1 / 50);
+  },
+  async "hold a follower's memory while the tree grows to its limit"(run) {
+    await run.borrow(run.ensemble.followerTarget);
+    await run.fillTree();
+  },
+  async "have held the memory of a follower that takes a SNAP"(run) {
+    const { follower, followerTarget } = run.ensemble;
+    await run.borrow(followerTarget);
+    follower.signal("SIGSTOP");
+    await run.fillTree();
+    await run.untilMetric(run.ensemble.target, "synced_followers", (count) => count === 1);
+    follower.signal("SIGCONT");
+    await run.untilMetric(run.ensemble.target, "synced_followers", (count) => count === 2);
+  },
+};
+
+/** @throws Error with all cases in which a server broke a rule of `AttackedEnsemble`, or a well-behaved client lost service */
+export async function runBorrowingCases(options: AbuseOptions): Promise<Turn> {
+  const failures: string[] = [];
+  let longest = NO_TURN;
+  for (const [borrowers, connect] of Object.entries(BORROWERS)) {
+    for (const [action, steps] of Object.entries(CASES)) {
+      const name = `${borrowers} ${action}`;
+      try {
+        longest = longerTurn(longest, await untilConclusive(options, () => runCase({ name, connect, steps }, options)));
+      } catch (error) {
+        failures.push(`${name}: ${(error as Error).message}`);
+        options.onProgress(`FAILED ${failures.at(-1)}`);
+      }
+    }
+  }
+  if (failures.length > 0) throw new Error(failures.join("\n"));
+  return longest;
+}
+
+interface Case {
+  readonly name: string;
+  readonly connect: (typeof BORROWERS)[string];
+  readonly steps: (typeof CASES)[string];
+}
+
+async function runCase({ name, connect, steps }: Case, options: AbuseOptions): Promise<Turn> {
+  const { limitBytes, deadlineMs, onProgress } = options;
+  const settings = { maxClientCnxns: 0, maxSessionTimeout: SESSION_MS, forceSnapshotSync: "true" };
+  // As in a container, of which `memoryLimit` is 90% and the heap half.
+  const heapMb = Math.round(limitBytes / 0.9 / 2 / 2 ** 20);
+  const ensemble = await AttackedEnsemble.start(options, { tls: true, settings, heapMb });
+  let run: CaseRun | undefined;
+  try {
+    const client = await CheckingClient.connect({ port: ensemble.target.port });
+    run = new CaseRun({ ensemble, client, connect, options });
+    await createAttackedNodes(client);
+    const clients = wellBehavedClients(client, ensemble.target, deadlineMs);
+    ensemble.attribute(name);
+    await ensemble.supervise(
+      () => steps(run as CaseRun),
+      clients.map((each) => () => runClientRound(each, deadlineMs)),
+    );
+    onProgress(`${name}: ${run.clients} clients, peak ${ensemble.peakResidentBytes().map(megabytes).join(", ")}`);
+    return ensemble.takeLongestTurn();
+  } finally {
+    run?.stop();
+    await ensemble.stop();
+  }
+}
+
+class CaseRun {
+  readonly ensemble: AttackedEnsemble;
+  readonly #client: CheckingClient;
+  readonly #connect: Case["connect"];
+  readonly #options: AbuseOptions;
+  #attacker: Attacker | undefined;
+  #nodes = 0;
+
+  constructor(parts: {
+    ensemble: AttackedEnsemble;
+    client: CheckingClient;
+    connect: Case["connect"];
+    options: AbuseOptions;
+  }) {
+    this.ensemble = parts.ensemble;
+    this.#client = parts.client;
+    this.#connect = parts.connect;
+    this.#options = parts.options;
+  }
+
+  get clients(): number {
+    return this.#attacker?.connections ?? 0;
+  }
+
+  /** Connects clients until they have most of the server's memory budget, which must include borrowed memory. */
+  async borrow(target: Target): Promise<Attacker> {
+    const attacker = new Attacker(
+      target,
+      times(30, (i) => `127.0.2.${i + 1}`),
+    );
+    this.#attacker = attacker;
+    const limitBytes = await this.#metric(target, "memory_budget_limit_bytes");
+    if (limitBytes < 0.2 * this.#options.limitBytes) throw new Error("the memory budget has borrowed too little");
+    while ((await this.#metric(target, "memory_budget_clients_bytes")) < USED_SHARE * limitBytes) {
+      await Promise.all(this.#connect(attacker));
+      if ((await this.#metric(target, "memory_budget_clients_shed_count")) > 0)
+        throw new Error(`a client was disconnected when ${attacker.connections} were connected`);
+    }
+    return attacker;
+  }
+
+  /** Adds this share of the memory limit to the tree. */
+  async growTree(share: number): Promise<void> {
+    const count = this.#nodes + (share * this.#options.limitBytes) / VALUE_BYTES;
+    while (this.#nodes < count) {
+      if (!(await this.#addNodes())) throw new Error(`a write was refused at ${megabytes(this.#nodes * VALUE_BYTES)}`);
+    }
+  }
+
+  async fillTree(): Promise<void> {
+    while (await this.#addNodes());
+  }
+
+  /** Returns false if the server has no memory for them. */
+  async #addNodes(): Promise<boolean> {
+    const data = new Uint8Array(VALUE_BYTES);
+    const replies = await Promise.all(times(20, () => this.#client.send(create(`/fill-${this.#nodes++}`, { data }))));
+    const refusal = replies.find(({ err }) => err !== ErrorCode.OK);
+    if (refusal === undefined || refusal.err === ErrorCode.QUOTAEXCEEDED) return refusal === undefined;
+    throw new Error(`a write failed with error ${refusal.err}`);
+  }
+
+  async untilMetric(target: Target, name: string, isReached: (value: number) => boolean): Promise<void> {
+    const endMs = performance.now() + this.#options.deadlineMs;
+    while (!isReached(await this.#metric(target, name))) {
+      if (performance.now() > endMs) throw new Error(`${name} did not change within ${this.#options.deadlineMs} ms`);
+      await sleep(200);
+    }
+  }
+
+  async #metric({ port }: Target, name: string): Promise<number> {
+    const lines = (await metricsOf(port, this.#options.deadlineMs)).split("\n");
+    const value = lines.find((line) => line.startsWith(`zk_${name}\t`))?.split("\t")[1];
+    if (value === undefined) throw new Error(`mntr does not report ${name}`);
+    return Number(value);
+  }
+
+  stop(): void {
+    this.#attacker?.endRound();
+    this.#client.destroy();
+  }
+}
