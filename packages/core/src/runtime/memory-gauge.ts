@@ -21,11 +21,14 @@ interface GarbageCollector {
   allocatedBytes(): number;
   /** The part of `allocatedBytes` that is in the heap. */
   heapUsedBytes(): number;
-  /** Runs a full garbage collection, which blocks the process. */
-  collect(): void;
+  /**
+   * Runs a full garbage collection, which blocks the process.
+   * @param shrinksHeap whether to compact the heap and return its free pages to the system, which takes about twice as long
+   */
+  collect(shrinksHeap?: boolean): void;
 }
 
-let collectGarbage: (() => void) | undefined;
+let collectGarbage: ((options?: object) => void) | undefined;
 
 const v8Collector: GarbageCollector = {
   allocatedBytes() {
@@ -33,13 +36,14 @@ const v8Collector: GarbageCollector = {
     return statistics.used_heap_size + statistics.external_memory;
   },
   heapUsedBytes: () => process.getBuiltinModule("node:v8").getHeapStatistics().used_heap_size,
-  collect() {
+  collect(shrinksHeap = false) {
     if (collectGarbage === undefined) {
       // The flag adds `gc` only to contexts that are created after it is set.
       process.getBuiltinModule("node:v8").setFlagsFromString("--expose-gc");
-      collectGarbage = process.getBuiltinModule("node:vm").runInNewContext("gc") as () => void;
+      collectGarbage = process.getBuiltinModule("node:vm").runInNewContext("gc") as (options?: object) => void;
     }
-    collectGarbage();
+    if (shrinksHeap) collectGarbage({ type: "major", execution: "sync", flavor: "last-resort" });
+    else collectGarbage();
   },
 };
 

@@ -69,11 +69,12 @@ for (const [residentBytes, limitBytes] of [
 /** A monitor in a container of 1 GiB, with a heap of 560 MiB. The test sets the sizes in `use`, in MiB. */
 function monitorContainer({ collectionMs = 0 } = {}) {
   const clock = new VirtualClock();
-  const use = { resident: 100, tree: 0, heap: 30, liveHeap: 30, collections: 0 };
+  const use = { resident: 100, tree: 0, heap: 30, liveHeap: 30, collections: 0, shrinks: 0 };
   let pausedMs = 0;
   const heapUsedBytes = () => use.heap * MIB;
-  const collect = () => {
+  const collect = (shrinksHeap = false) => {
     use.heap = use.liveHeap;
+    use.shrinks += Number(shrinksHeap);
     use.collections++;
     pausedMs += collectionMs;
   };
@@ -157,3 +158,15 @@ for (const [collectionMs, expected] of [
     assert.equal(use.collections, expected);
   });
 }
+
+test("near the limit, the heap returns its free pages once after many of its objects have been freed", async () => {
+  const { clock, use } = monitorContainer();
+  use.resident = 700;
+  const shrinks: number[] = [];
+  for (const liveHeap of [200, 200, 100, 100, 100, 100]) {
+    Object.assign(use, { heap: use.heap + 200, liveHeap });
+    await clock.run(1000);
+    shrinks.push(use.shrinks);
+  }
+  assert.deepEqual(shrinks, [0, 0, 0, 1, 1, 1]);
+});

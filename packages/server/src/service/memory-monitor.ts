@@ -59,6 +59,8 @@ export class MemoryMonitor {
   #liveBytes = 0;
   /** The same for the heap alone. */
   #liveHeapBytes = 0;
+  /** The most that `#liveHeapBytes` has been since the heap last returned its free pages. */
+  #peakHeapBytes = 0;
   #peakTreeBytes = 0;
   #lastCollection = { endMs: 0, durationMs: 0 };
   /** The difference, at the last check, between RSS and the threshold at which garbage is collected. */
@@ -147,10 +149,13 @@ export class MemoryMonitor {
     const { endMs: lastEndMs, durationMs } = this.#lastCollection;
     const cooldownMs = isUrgent ? durationMs - SHORT_COLLECTION_MS : COOLDOWN_FACTOR * durationMs;
     if (allocatedBytes - this.#liveBytes < garbageBytes || startMs < lastEndMs + cooldownMs) return;
-    collector.collect();
+    // V8 keeps the pages that disconnected clients have freed, where the tree cannot use them.
+    const shrinksHeap = this.#peakHeapBytes - this.#liveHeapBytes > garbageBytes;
+    collector.collect(shrinksHeap);
     const endMs = clock.monotonicMs();
     this.#lastCollection = { endMs, durationMs: endMs - startMs };
     this.#liveBytes = collector.allocatedBytes();
     this.#liveHeapBytes = collector.heapUsedBytes();
+    this.#peakHeapBytes = Math.max(shrinksHeap ? 0 : this.#peakHeapBytes, this.#liveHeapBytes);
   }
 }

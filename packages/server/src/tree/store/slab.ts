@@ -4,7 +4,8 @@ import { SlotPool } from "./slot-pool.ts";
 
 /** The size in bytes of the largest value that is stored in a shared chunk. */
 export const MAX_SLOT_BYTES = 4096;
-const CHUNK_BYTES = 2 * 1024 * 1024;
+/** Larger chunks would not fit into the gaps that closed connections leave in the allocator's memory. */
+const CHUNK_BYTES = 64 << 10;
 /** The maximum total size of the buffers kept for reuse. */
 const SPARE_BYTES = 16 << 20;
 const FIRST_SLOTS = 8;
@@ -61,7 +62,7 @@ class SizeClass extends SlotPool {
 
 /**
  * A slab allocator for byte strings outside the garbage-collected heap. Each size class has equal-sized slots in chunks
- * of one to two megabytes, managed by a {@link SlotPool}. The length determines the class, so a value is identified by
+ * of 32 to 64 KiB, managed by a {@link SlotPool}. The length determines the class, so a value is identified by
  * an integer pointer and its length. The caller must keep both.
  *
  * There are eight classes per doubling, so at most an eighth of a slot is wasted. Larger values get separate arrays.
