@@ -186,8 +186,9 @@ const entries = [
       ),
       abuse("--only memory --seconds 25"),
       abuse("--only http --seconds 60 --seed 2"),
+      abuse("--only borrowing"),
     ],
-    nightly: [abuse("--only memory --seconds 600")],
+    nightly: [abuse("--only memory --seconds 600"), abuse("--only borrowing --limit-mb 921")],
   },
   {
     name: "abuse-single",

@@ -20,9 +20,11 @@ import { runClientRound, wellBehavedClients } from "./well-behaved-clients.ts";
 
 /** The idle clients send no pings. */
 const SESSION_MS = 600_000;
-const VALUE_BYTES = 100_000;
+/** One batch of writes. Half of its bytes get their own allocations in the tree, and half share chunks. */
+const VALUES = [...times(10, () => new Uint8Array(100_000)), ...times(250, () => new Uint8Array(4000))];
+const BATCH_BYTES = 2_000_000;
 /** The share of a server's memory budget that its clients take. */
-const USED_SHARE = 0.9;
+const USED_SHARE = 0.75;
 const secureContext = createSecureContext(certificates("bob"));
 
 /** Each connects a few clients. TLS makes many small allocations, and a partial frame makes one that is large. */
@@ -158,9 +160,8 @@ class CaseRun {
 
   /** Adds this share of the memory limit to the tree. */
   async growTree(share: number): Promise<void> {
-    const count = this.#nodes + (share * this.#options.limitBytes) / VALUE_BYTES;
-    while (this.#nodes < count) {
-      if (!(await this.#addNodes())) throw new Error(`a write was refused at ${megabytes(this.#nodes * VALUE_BYTES)}`);
+    for (let bytes = 0; bytes < share * this.#options.limitBytes; bytes += BATCH_BYTES) {
+      if (!(await this.#addNodes())) throw new Error(`a write was refused after ${megabytes(bytes)}`);
     }
   }
 
@@ -170,8 +171,9 @@ class CaseRun {
 
   /** Returns false if the server has no memory for them. */
   async #addNodes(): Promise<boolean> {
-    const data = new Uint8Array(VALUE_BYTES);
-    const replies = await Promise.all(times(20, () => this.#client.send(create(`/fill-${this.#nodes++}`, { data }))));
+    const replies = await Promise.all(
+      VALUES.map((data) => this.#client.send(create(`/fill-${this.#nodes++}`, { data }))),
+    );
     const refusal = replies.find(({ err }) => err !== ErrorCode.OK);
     if (refusal === undefined || refusal.err === ErrorCode.QUOTAEXCEEDED) return refusal === undefined;
     throw new Error(`a write failed with error ${refusal.err}`);
