@@ -75,19 +75,19 @@ test("a handshake waits for its turn, continues among the large ones, and ends a
 });
 
 for (const [hasChain, expected] of [
-  [false, "ababab"],
-  [true, "aaabbb"],
+  [false, "121212"],
+  [true, "111222"],
 ] as const) {
   test(`the parts of two handshakes are read in the order ${expected} ${hasChain ? "after" : "before"} their chains`, async () => {
     const first = openTransport({ hasChain: () => hasChain });
     const second = openTransport({ hasChain: () => hasChain, port: first });
     let order = "";
-    first.transport.on("data", () => (order += "a"));
-    second.transport.on("data", () => (order += "b"));
+    first.transport.on("data", () => (order += "1"));
+    second.transport.on("data", () => (order += "2"));
     for (const { socket } of [first, second]) socket.push(record(HANDSHAKE_RECORD, 6000));
     first.queues.hellos.forceNext();
     await nextTurn();
-    assert.equal(order, "a", "no part skips the queue");
+    assert.equal(order, "1", "no part skips the queue");
     await first.clocks.handshakes.run(0);
     assert.equal(order, expected);
   });
