@@ -96,8 +96,8 @@ class HttpInput {
       const fields = { port: socket.localPort, client: socket.remoteAddress };
       this.#options.log.warn("closed an HTTP connection that pipelines requests; wait for each response", fields);
     }
-    // A destroyed stream still emits the chunks that it has buffered, unless it is paused.
-    socket.destroy().pause();
+    // A destroyed stream still emits the chunks that it has buffered, unless it is paused. Node.js 26.10 cannot pause it afterwards.
+    socket.pause().destroy();
   }
 
   /** Returns a function that sets the size of one part of the connection's charge. */
