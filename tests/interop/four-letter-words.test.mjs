@@ -32,6 +32,7 @@ const vivariumOnlyMetrics = [
   "memory_data_limit_bytes",
   "memory_write_limit_bytes",
   "memory_budget_limit_bytes",
+  ...["budget", "heap"].flatMap((limit) => [`${limit}_client_load_bytes`, `${limit}_client_headroom_bytes`]),
   ...["clients", "admin", "gateway", "replication", "history"].flatMap((kind) => [
     `memory_budget_${kind}_bytes`,
     `memory_budget_${kind}_shed_count`,

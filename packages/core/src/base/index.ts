@@ -5,6 +5,7 @@
 export { ADVICE, adviceFor } from "./advice.ts";
 export { type BatchLimits, batches } from "./batches.ts";
 export { ExpectedError, errorMessage, errorStack, hasErrorName, toError, UsageError } from "./errors.ts";
+export { type ClientLimit, failoverShortfalls } from "./failover-shortfall.ts";
 export { Fifo } from "./fifo.ts";
 export { hexDumpRows } from "./hex-dump.ts";
 export { type InternalSizes, internalSizes, setInternalSizes } from "./internal-sizes.ts";

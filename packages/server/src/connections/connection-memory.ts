@@ -8,9 +8,9 @@ import type { SendBuffer } from "./send-buffer.ts";
 import { type OutputHolder, SMALL_OUTPUT_BYTES, type UnsentOutput } from "./unsent-output.ts";
 
 /** The memory used by the objects of an idle connection and its socket. */
-const CONNECTION_BYTES = 4 << 10;
+export const CONNECTION_BYTES = 4 << 10;
 /** OpenSSL's state and record buffers, and the stream between it and the socket. */
-const TLS_BYTES = 48 << 10;
+export const TLS_BYTES = 48 << 10;
 /** TLS encrypts output in parts, and holds up to two copies of one. */
 const TLS_OUTPUT_BYTES = 128 << 10;
 /** The memory used by the objects of one identity, excluding its text. */

@@ -2,6 +2,7 @@
 
 export { ClientConnection } from "./client-connection.ts";
 export { ClientListener, type ClientService } from "./client-listener.ts";
+export { CONNECTION_BYTES, TLS_BYTES } from "./connection-memory.ts";
 export { type ConnectionKind, ConnectionThrottle, type ConnectionThrottleOptions } from "./connection-throttle.ts";
 export type { EndedTerm } from "./held-connections.ts";
 export { RESERVED_XID_REST, withSignOf } from "./long-xids.ts";

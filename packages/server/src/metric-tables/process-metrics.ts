@@ -1,9 +1,11 @@
 import { readdirSync } from "node:fs";
 import process from "node:process";
 import { limitInBytes, MEMORY_KINDS, splitMemory } from "@vivarium/core/base";
+import { Role } from "@vivarium/core/protocol";
 import { maxOpenFiles } from "@vivarium/core/runtime";
 import { writeLimitBytesOf } from "../requests/index.ts";
-import { counter, distribution, gauge, type MetricDefinition } from "./metric.ts";
+import { clientCapacityOf } from "../service/index.ts";
+import { counter, distribution, gauge, labeledBy, type MetricDefinition, type MetricSource } from "./metric.ts";
 
 /** Process metrics. With `metricsProvider.exportJvmInfo`, the Prometheus endpoint adds runtime metrics. */
 export const processMetrics: readonly MetricDefinition[] = [
@@ -62,6 +64,18 @@ export const processMetrics: readonly MetricDefinition[] = [
       ({ server }) => server?.listener.memoryBudget.shedCountOf(kind),
     ),
   ]),
+  labeledBy("limit").gauge(
+    "client_load_bytes",
+    "bytes",
+    "What this member's connections and watches would need on other members: of the memory budget (`budget`), and of the heap's share for watches (`heap`).",
+    (source) => capacityOf(source)?.load,
+  ),
+  labeledBy("limit").gauge(
+    "client_headroom_bytes",
+    "bytes",
+    "What this member has left for the clients of other members, up to 90% of that limit. 0 on an observer without clients.",
+    (source) => capacityOf(source)?.headroom,
+  ),
   gauge(
     "wall_time_ms",
     "ms",
@@ -71,6 +85,11 @@ export const processMetrics: readonly MetricDefinition[] = [
     },
   ),
 ];
+
+function capacityOf({ server, ensemble }: MetricSource): ReturnType<typeof clientCapacityOf> | undefined {
+  if (server === null || ensemble === undefined) return undefined;
+  return clientCapacityOf(server, ensemble.membership.self.role === Role.observer);
+}
 
 function finite(bytes: number): number | undefined {
   return Number.isFinite(bytes) ? bytes : undefined;

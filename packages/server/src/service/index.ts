@@ -4,6 +4,7 @@
  */
 
 export { BaseServer, type BaseServerOptions } from "./base-server.ts";
+export { clientCapacityOf, estimateClientMemory, type PlannedServer } from "./client-capacity.ts";
 export { type Address, ClientPort, type FourLetterWordHandler } from "./client-port.ts";
 export { ContainerReaper } from "./container-reaper.ts";
 export { crc32, Database } from "./database.ts";

@@ -19,7 +19,7 @@ export {
   type MismatchVerdict,
 } from "./digest/judge-mismatches.ts";
 export { TreeDigest } from "./digest/tree-digest.ts";
-export { heapOfAcl } from "./heap-size.ts";
+export { heapOfAcl, heapOfPath, SHARED_WATCH_BYTES } from "./heap-size.ts";
 export type { Hints } from "./hints.ts";
 export { PathMap } from "./maps/path-map.ts";
 export { SubtreeMap } from "./maps/subtree-map.ts";

@@ -75,6 +75,7 @@ export class WatchIndex {
   readonly #work: WorkMeter;
   #watches = 0;
   #heapBytes = 0;
+  #sharedPathBytes = 0;
 
   constructor(hashSeed = 0, work = new WorkMeter()) {
     this.#work = work;
@@ -85,6 +86,11 @@ export class WatchIndex {
 
   get heapBytes(): number {
     return this.#heapBytes;
+  }
+
+  /** The part of `heapBytes` that is taken by the paths that have had several watchers, without their watches. */
+  get sharedPathBytes(): number {
+    return this.#sharedPathBytes;
   }
 
   heapBytesOf(watcher: Watcher): number {
@@ -295,6 +301,7 @@ export class WatchIndex {
     this.#watchers.replaceKey(path);
     this.#watchers.set(path, shared);
     this.#charge(paths, heapOfSharedPath(path.length) + SHARED_WATCH_BYTES - heapOfPath(path.length));
+    this.#sharedPathBytes += heapOfSharedPath(path.length);
     first.onCharged?.();
     return shared;
   }
@@ -314,7 +321,11 @@ export class WatchIndex {
     const bytes = heapOfSharedPath(shared.path.length);
     this.#charge(this.#pathsOf(shared.payer), -bytes);
     const [next] = shared;
-    if (next === undefined) return void this.#watchers.delete(shared.path);
+    if (next === undefined) {
+      this.#sharedPathBytes -= bytes;
+      this.#watchers.delete(shared.path);
+      return;
+    }
     shared.payer = next;
     this.#charge(this.#pathsOf(next), bytes);
     next.onCharged?.();

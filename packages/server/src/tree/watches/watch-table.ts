@@ -34,6 +34,11 @@ export class WatchTable {
     return this.data.heapBytes + this.child.heapBytes;
   }
 
+  /** The part of `heapBytes` that a further watcher of the same paths would not need again. */
+  get sharedPathBytes(): number {
+    return this.data.sharedPathBytes + this.child.sharedPathBytes;
+  }
+
   heapBytesOf(watcher: Watcher): number {
     return this.data.heapBytesOf(watcher) + this.child.heapBytesOf(watcher);
   }
