@@ -195,7 +195,8 @@ const files: Check = forEachServer(({ name, metrics }) => {
  * garbage, so it is reported only when almost full.
  */
 const memory: Check = forEachServer(({ name, metrics, environment }) => {
-  const vivariumLimit = metrics.get("memory_data_limit_bytes") ?? metrics.get("memory_limit_bytes");
+  // The resident size includes what clients have borrowed from the tree, which only the write limit allows for.
+  const vivariumLimit = metrics.get("memory_write_limit_bytes") ?? metrics.get("memory_limit_bytes");
   const [free, max, total] = ["free", "max", "total"].map(
     (key) => 1024 ** 2 * Number.parseInt(environment.get(`os.memory.${key}`) ?? "", 10),
   ) as [number, number, number];
