@@ -17,6 +17,7 @@ import { examineLiveUsages } from "./certificate-usage.ts";
 import { compareMembers, diagnoseComparison } from "./compare-members.ts";
 import { countersOf, reportedCounterFindings } from "./counter-findings.ts";
 import { examineLiveFailover } from "./failover.ts";
+import { examineFailoverCapacity } from "./failover-capacity.ts";
 import { couldNotCheck, type Diagnosis, diagnosisOf, type Finding, plural } from "./finding.ts";
 import { differentClusters, digestAlarms, severalLeaders } from "./integrity-findings.ts";
 import { sampleMembers } from "./member-states.ts";
@@ -82,6 +83,7 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
       diagnoseMissingResponses(servers, unidentified),
       examineLivePasswords(members),
       examineLiveFailover(members),
+      examineFailoverCapacity(members),
       examineVersions(members),
       await examineLiveUsages(servers),
     ];

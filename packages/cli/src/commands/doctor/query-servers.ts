@@ -63,13 +63,17 @@ export async function queryServer(view: ServerView, options: Omit<EnsembleViewOp
     clock,
     dump: responses.dump,
     name: view.id === null ? String(view.client) : `server ${view.id} (${view.client ?? "no client port"})`,
-    metrics: new Map(pairs(responses.mntr, /^zk_(\S+)\t(-?[\d.]+)$/gm).map(([name, value]) => [name, Number(value)])),
+    metrics: parseMetrics(responses.mntr),
     clusterId: /^zk_cluster_id\t(\S+)\nzk_cluster_id_state\tconfirmed$/m.exec(responses.mntr)?.[1],
     settings: new Map(pairs(responses.conf, /^([\w.]+)=(.*)$/gm)),
     environment: new Map(pairs(responses.envi, /^([\w.]+)=(.*)$/gm)),
     clients: [...responses.cons.matchAll(/^ \/(.+):\d+\[/gm)].map(([, host = ""]) => host),
   };
 }
+
+/** Returns the numbers in a response to `mntr`, by their names without "zk_". */
+export const parseMetrics = (mntr: string): Map<string, number> =>
+  new Map(pairs(mntr, /^zk_(\S+)\t(-?[\d.]+)$/gm).map(([name, value]) => [name, Number(value)]));
 
 const pairs = (text: string, pattern: RegExp): [string, string][] =>
   [...text.matchAll(pattern)].map(([, name = "", value = ""]) => [name, value]);
