@@ -119,6 +119,25 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the memory at which writes fail"
 
+      # A member's load exceeds the headroom of all the others, as in vivarium doctor. The last two conditions require at
+      # least three members, and the metrics from every member that serves: Apache ZooKeeper does not export them.
+      - alert: ZooKeeperFailoverCapacityLow
+        expr: |
+          count by (cluster, namespace, job, ensemble, limit) (
+            client_load_bytes{job=~".*zookeeper.*"} + client_headroom_bytes{job=~".*zookeeper.*"}
+            > on (cluster, namespace, job, ensemble, limit) group_left ()
+            sum by (cluster, namespace, job, ensemble, limit) (client_headroom_bytes{job=~".*zookeeper.*"})
+          )
+          and (
+            count by (cluster, namespace, job, ensemble, limit) (client_headroom_bytes{job=~".*zookeeper.*"}) >= 3
+            == on (cluster, namespace, job, ensemble) group_left ()
+            count by (cluster, namespace, job, ensemble) (znode_count{job=~".*zookeeper.*"})
+          )
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "If a member of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ or $labels.ensemble $labels.job }} stops, the others may have too little memory ({{ $labels.limit }}) for its clients; run vivarium doctor"
+
       - alert: ZooKeeperCounterOverflow
         expr: max by (cluster, namespace, job, ensemble) (znode_counter_usage{job=~".*zookeeper.*"}) >= 0.5
         for: 5m

@@ -71,6 +71,27 @@ const ensemblePairs = [
   ...["cluster", "namespace", "ensemble"].map((label) => ["a", "b"].map((name) => `${zookeeper},${label}="${name}"`)),
 ];
 
+/** The series of a member with this load and headroom. */
+const loaded = (load, headroom, limit = "budget") => ({
+  up: "1+0",
+  znode_count: "5+0",
+  [`client_load_bytes{limit="${limit}"}`]: `${load}+0`,
+  [`client_headroom_bytes{limit="${limit}"}`]: `${headroom}+0`,
+});
+const three = (series) => [series, series, series];
+
+/** @type {[name: string, members: object[], fires: boolean][]} */
+const capacityCases = [
+  ["the survivors have just enough", three(loaded(60, 30)), false],
+  ["the survivors have too little", three(loaded(61, 30)), true],
+  ["only the heap is too small", three({ ...loaded(1, 30), ...loaded(61, 30, "heap") }), true],
+  ["one member is full, and the others are idle", [loaded(100, 0), loaded(0, 100), loaded(0, 100)], false],
+  ["only one member has headroom", [loaded(9, 1), loaded(9, 1), loaded(5, 900)], true],
+  ["one member is Apache ZooKeeper", [...three(loaded(90, 0)), { up: "1+0", znode_count: "5+0" }], false],
+  ["there are two members", [loaded(90, 0), loaded(90, 0)], false],
+  ["the headroom was low only briefly", three(loaded(60, "30x14 0")), false],
+];
+
 /** Servers as `[labels, series]`, and the alerts that fire as `[name, labels]`. */
 const ensembleCases = [
   { name: "no target was ever found", servers: [], alerts: [["AllServersDown", ""]] },
@@ -93,6 +114,14 @@ const ensembleCases = [
     ],
     alerts: [],
   },
+  ...capacityCases.map(([name, members, fires]) => ({
+    name,
+    servers: [
+      ...members.map((series) => [zookeeper, series]),
+      ...three([`${zookeeper},ensemble="idle"`, loaded(0, 1000)]),
+    ],
+    alerts: fires ? [["FailoverCapacityLow", zookeeper]] : [],
+  })),
   ...ensemblePairs.flatMap(([good, bad]) =>
     [
       { names: ["AllServersDown", "Down"], series: { up: "0+0" } },
@@ -136,7 +165,11 @@ function promtoolTest({ name, servers, alerts }) {
 export async function alertRules(dir) {
   await needPrometheus();
   const ruleNames = readFileSync(rules, "utf8").match(/(?<=alert: ZooKeeper)\w+/g);
-  assert.deepEqual([...new Set(serverCases.flatMap(([names]) => names))], ruleNames);
+  const tested = [
+    ...serverCases.flatMap(([names]) => names),
+    ...ensembleCases.flatMap(({ alerts }) => alerts.map(([name]) => name)),
+  ];
+  assert.deepEqual(new Set(tested), new Set(ruleNames));
   /** @type {object[]} */
   const tests = [
     ...serverCases.map(([names, series]) => ({
