@@ -5,6 +5,7 @@ import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
+import { capacityWarnings } from "../overview/problems.ts";
 import { changesBetween } from "./changes.ts";
 import { History, type Measure, type MetricsSample } from "./history.ts";
 import { JoinDialog, LeaveDialog, TransferLeadershipDialog } from "./member-dialogs.tsx";
@@ -69,6 +70,7 @@ export function EnsemblePage() {
     view.problem ?? metrics.problem,
     ...(view.value?.problems ?? []),
     ...(metrics.value?.problems ?? []),
+    ...capacityWarnings(view.value, metrics.value),
   ];
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region without focusable content needs keyboard focus

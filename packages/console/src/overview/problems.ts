@@ -1,3 +1,4 @@
+import { failoverShortfalls } from "@vivarium/core/base";
 import type { Responses } from "@vivarium/gateway/responses";
 import { formatCount } from "../components/format.ts";
 
@@ -11,14 +12,30 @@ type Member = Pick<Responses["ensemble"]["servers"][number], "id" | "client">;
 
 export const nameOfServer = ({ id, client }: Member): string => (id === null ? (client ?? "Server") : `Server ${id}`);
 
-export function ensembleProblems(
-  ensemble: Pick<Responses["ensemble"], "problems"> | undefined,
-  metrics: Pick<Responses["ensemble/metrics"], "servers"> | undefined,
-): Problem[] {
+interface Ensemble {
+  readonly servers: readonly (Member & { readonly isServing: boolean })[];
+  readonly problems: readonly string[];
+}
+type Metrics = Pick<Responses["ensemble/metrics"], "servers">;
+
+/** Warns of a member whose clients the other members could not carry. */
+export function capacityWarnings(ensemble: Ensemble | undefined, metrics: Metrics | undefined): string[] {
+  // A member without a known client port was not queried, and may be serving.
+  const serving = ensemble?.servers.filter(({ isServing, client }) => isServing || client === null) ?? [];
+  const metricOf = ({ id }: Member, name: string) =>
+    metrics?.servers.find((each) => each.id === id)?.metrics[`zk_${name}`];
+  return failoverShortfalls(serving, metricOf).map(({ limit, member }) => {
+    const users = limit === "heap" ? "watches" : "connections and watches";
+    return `If ${nameOfServer(member)} stops, the others may have too little memory for its ${users}. Run vivarium doctor for details.`;
+  });
+}
+
+export function ensembleProblems(ensemble: Ensemble | undefined, metrics: Metrics | undefined): Problem[] {
   const alarmed = metrics?.servers.filter((server) => server.metrics["zk_digest_alarm"] === 1) ?? [];
   return [
     ...alarmed.map((server) => `${nameOfServer(server)} has a digest alarm: its data may differ from the others'.`),
     ...(ensemble?.problems ?? []),
+    ...capacityWarnings(ensemble, metrics),
   ].map((text) => ({ text }));
 }
 
