@@ -9,6 +9,7 @@ export const MIGRATION_CHECKS = [
   "environment",
   "certificates",
   "sessions",
+  "capacity",
 ] as const;
 
 export type MigrationCheck = (typeof MIGRATION_CHECKS)[number];

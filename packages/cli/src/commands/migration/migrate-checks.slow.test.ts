@@ -43,7 +43,12 @@ interface Members {
 async function start(t: TestContext) {
   const dataDir = await mkdtemp(join(tmpdir(), "vivarium-migrate-"));
   const settings = { dataDir, clientPort: "0", clientPortAddress: "127.0.0.1", preAllocSize: "0", skipACL: "yes" };
-  const overrides = Object.entries({ ...settings, "session.passwords": "computed", forceSync: "no" });
+  const overrides = Object.entries({
+    ...settings,
+    "4lw.commands.whitelist": "*",
+    "session.passwords": "computed",
+    forceSync: "no",
+  });
   const { config } = parseConfig({ overrides: overrides.map(([name, value]) => ({ name, value })) });
   const server = await startServer({ config, logger: silentLogger });
   const zk = await connect(`127.0.0.1:${server.address.port}`);
@@ -86,16 +91,19 @@ async function start(t: TestContext) {
   return { dataDir, file, hosts, zk, arrange };
 }
 
-const ALL_CHECKS = "quorum members membership data data-settings settings environment certificates sessions";
+const ALL_CHECKS = "quorum members membership data data-settings settings environment certificates sessions capacity";
 const ignoring = (checks: string) => checks.replace(/\S+/g, "--ignore $&");
 const OLD = /Apache ZooKeeper 3\.\d\.4.* older than 3\.9/;
 const NO_QUORUM = /Without this server, .*--ignore quorum/s;
 const HARMLESS = "jaasLoginRenew=3600000\nforceSync=no\nsyncLimit=5\n4lw.commands.whitelist=srvr,nope\nskipACL=true\n";
+const TINY_BUDGET = "--set memoryLimit=0 --set bufferMemoryLimit=100";
 const LARGE_BUFFER = "jute.maxbuffer=4000000\n";
 
 /** A case without a refusal must pass the checks. */
 const cases: readonly (Members & { readonly options?: string; readonly refusal?: RegExp })[] = [
   { members: "AAA" },
+  { members: "AAA", options: TINY_BUDGET, refusal: /memory budget would be 100 B.*--ignore capacity/s },
+  { members: "AAA", options: `${TINY_BUDGET} --ignore capacity` },
   { members: "NVA" },
   { members: "VAN", options: "--back" },
   { members: "666", refusal: OLD },

@@ -15,6 +15,7 @@ import { loadServerConfig } from "../environment/load-server-config.ts";
 import { readSettings } from "../server/server-command.ts";
 import { describeFailure } from "../server/start-failure.ts";
 import { blockersFromIgnoredLines, blockersFromRecordSize } from "./apache-properties.ts";
+import { checkCapacity } from "./check-capacity.ts";
 import { type Owner, ownerToRunAs, rootOwnedFiles } from "./data-owner.ts";
 import { blockersFromCommand, lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
 import { runCommand } from "./run-command.ts";
@@ -153,7 +154,9 @@ async function migrate(
   else {
     const certificates = await checkCertificates(config, plan.timeoutMs);
     blockers.push(...blockersOf("certificates", certificates.problems));
-    notes.push(...certificates.notes, ...adminServerNote(config));
+    const capacity = await checkCapacity(config, before, { treeBytes: data.treeBytes, timeoutMs: plan.timeoutMs });
+    blockers.push(...blockersOf("capacity", capacity.problems));
+    notes.push(...certificates.notes, ...capacity.notes, ...adminServerNote(config));
     if (before.others.length > 0) notes.push(...initLimitNote(config), ROLLING_UPDATE_NOTE);
   }
   const isAlone = before.others.length === 0;

@@ -16,6 +16,8 @@ export type VerifyConfig = Pick<ServerConfig, "dataDir" | "dataLogDir" | "extend
 
 export interface VerifiedData {
   readonly znodes: number;
+  /** The memory that the tree takes. */
+  readonly treeBytes: number;
   /** The last transaction that was read. */
   readonly zxid: Zxid;
   /** The first transaction with an unresolved digest mismatch, or null if the tree is right. */
@@ -78,6 +80,7 @@ export async function verifyData(config: VerifyConfig, through: Zxid): Promise<V
   const differsAt = judgeMismatches(tree.digests.mismatchRuns, evidence).unresolved?.zxid ?? null;
   return {
     znodes: tree.nodes.size,
+    treeBytes: tree.memoryBytes,
     zxid: tree.lastProcessedZxid,
     differsAt,
     hasOtherLocale: tree.digests.hasMatchedOtherLocale,
