@@ -30,6 +30,7 @@ storage:
 adoptServers: 0
 
 # memoryLimit defaults to 90 % of this limit. Up to 60 % of that is reserved for buffers and garbage; see docs/internals/memory.md.
+# Connections and watches also borrow what the tree does not use. Leave enough for the clients of a failed member.
 resources:
   requests: { cpu: 250m, memory: 1Gi }
   limits: { memory: 1Gi }
