@@ -17,7 +17,8 @@ function peerCell({ peer }: Row): string {
   return `${peer.name === undefined ? "" : `${peer.name}: `}${cell(peer.spread)}`;
 }
 
-const ratioCell = ({ ratio }: Row) => (ratio === undefined ? "" : cell(ratio, "×"));
+/** The cell is empty if the reference value was 0 in any round, which is usual for a count of failures. */
+const ratioCell = ({ ratio, peer }: Row) => (ratio === undefined || peer?.spread.min === 0 ? "" : cell(ratio, "×"));
 const reachedCell = ({ isReached }: Row) => (isReached === undefined ? "" : isReached ? "yes" : "**no**");
 
 /** Formats cells as a Markdown table with aligned columns. */
