@@ -43,9 +43,11 @@ export function remove(directory) {
  * Wraps a server process as a `RunningServer` that can report event-loop stalls.
  * @param {ServerProcess} server
  * @param {ReturnType<typeof import("../dist/comparison/index.js").stallReader>} [reader]
+ * @param {string} [linkHost]
  */
-function withStalls(server, reader) {
+function withStalls(server, reader, linkHost) {
   return {
+    linkHost,
     pid: server.pid,
     port: server.port,
     dataDir: server.dataDir,
@@ -94,6 +96,42 @@ async function createNamespaces(count) {
   const problem = await namespaceSupportProblem();
   if (problem !== undefined) throw new Error(`a network partition needs root and network namespaces: ${problem}`);
   return Namespaces.create(Array.from({ length: count }, (_, index) => index + 1));
+}
+
+/** Returns a namespace with a limited client link for each server, or undefined if the machine does not allow that. */
+async function createLimitedLinks(count, megabitsPerSecond) {
+  if (megabitsPerSecond === undefined || (await namespaceSupportProblem()) !== undefined) return undefined;
+  const namespaces = await createNamespaces(count);
+  try {
+    for (let sid = 1; sid <= count; sid++) await namespaces.limitClientLink(sid, megabitsPerSecond);
+    return namespaces;
+  } catch (error) {
+    namespaces.remove();
+    console.error(`bench: failed to limit the speed of a link, so the clients use loopback: ${error.message}`);
+    return undefined;
+  }
+}
+
+/** @param {Namespaces} namespaces */
+const withCgroups = (namespaces) => ({
+  quorumPort: namespaces.quorumPort,
+  electionPort: namespaces.electionPort,
+  host: (sid) => namespaces.host(sid),
+  enter: (sid) => namespaces.enterWithCgroups(sid),
+});
+
+/** Returns the settings with which a server in a network namespace accepts clients from outside it. */
+const onAllAddresses = (settings) => ({
+  ...settings,
+  clientPortAddress: "0.0.0.0",
+  ...("secureClientPort" in settings && { secureClientPortAddress: "0.0.0.0" }),
+});
+
+/** @type {Target["curatorCaches"]} */
+async function curatorCaches(properties) {
+  await recipePartners.curator.prepare();
+  const options = { logLevel: "off", extraClasspath: [cached("java", "classes")], jvm: [], properties };
+  return ["java", ...(await javaArgs("ManyCaches", [], options))];
 }
 
 /** Runs a program and discards its standard output. */
@@ -158,11 +196,26 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
     backUp,
     shell,
     incidentClients: incidentClients(more.checkout ?? root),
-    async start(dataDir = makeDirectory(), settings = {}, { heapMegabytes, measuresStalls = true } = {}) {
-      const heap = kind === "apache" ? { jvm: jvmWith(heapMegabytes) } : {};
+    curatorCaches,
+    async start(dataDir = makeDirectory(), settings = {}, serverOptions = {}) {
+      const { heapMegabytes, jvmFlags, commandPrefix, linkMegabits, measuresStalls = true } = serverOptions;
+      const heap = kind === "apache" ? { jvm: jvmFlags ?? jvmWith(heapMegabytes) } : {};
       const reader = measuresStalls ? readerOf(dataDir) : undefined;
       const lines = { ...config, ...settings };
-      return withStalls(await start({ config: lines, wait: false, dataDir, ...options(reader), ...heap }), reader);
+      const link = await createLimitedLinks(1, linkMegabits);
+      const server = await start({
+        config: link === undefined ? lines : onAllAddresses(lines),
+        enter: [...(link?.enterWithCgroups(1) ?? []), ...(commandPrefix?.(dataDir) ?? [])],
+        wait: false,
+        dataDir,
+        ...options(reader),
+        ...heap,
+      });
+      await link?.forward(1, server.port);
+      const running = withStalls(server, reader, link?.clientHost(1));
+      // The link outlives a crash of the server. Its clients' packets would otherwise take the default route.
+      const andRemoveLink = (end) => () => end().finally(() => link?.remove());
+      return { ...running, stop: andRemoveLink(running.stop), kill: andRemoveLink(running.kill) };
     },
     async startEnsemble(settings = {}, ensembleOptions = {}) {
       const {
@@ -171,6 +224,8 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
         quorumProxy,
         commandPrefix,
         hasNamespaces,
+        jvmFlags = jvm,
+        linkMegabits,
         memberSettings = [],
         measuresStalls = true,
       } = ensembleOptions;
@@ -179,21 +234,23 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
         measuresStalls ? readerOf(dir, `stall-${index + 1}`) : undefined,
       );
       const vivarium = (sid) => (kind === "vivarium" ? options(readers[sid - 1], nodeFlags) : {});
-      const namespaces = hasNamespaces ? await createNamespaces(readers.length) : undefined;
+      const links = await createLimitedLinks(readers.length, linkMegabits);
+      const namespaces = links ?? (hasNamespaces ? await createNamespaces(readers.length) : undefined);
+      const reachable = (lines) => (namespaces === undefined ? lines : onAllAddresses(lines));
       const ensemble = await startEnsemble({
         kind: () => kind,
         dir,
         observers,
         quorumProxy,
         commandPrefix,
-        namespaces,
+        namespaces: links === undefined ? namespaces : withCgroups(links),
         start: false,
         loopbacks: observers > 0 ? 1 : 0,
-        config: { ...config, ...settings, ...(hasNamespaces && { clientPortAddress: "0.0.0.0" }) },
+        config: reachable({ ...config, ...settings }),
         vivarium,
-        ...(kind === "apache" ? { jvm } : {}),
+        ...(kind === "apache" ? { jvm: [...jvmFlags] } : {}),
       });
-      for (const [index, own] of memberSettings.entries()) ensemble.members[index].config = own;
+      for (const [index, own] of memberSettings.entries()) ensemble.members[index].config = reachable(own);
       async function end() {
         await ensemble.stop();
         namespaces?.remove();
@@ -206,14 +263,15 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
         await end();
         throw error;
       }
-      const servers = ensemble.members.map(({ process: member }, index) => withStalls(member, readers[index]));
+      const serverOf = ({ process: member, sid }) => withStalls(member, readers[sid - 1], links?.clientHost(sid));
+      const servers = ensemble.members.map(serverOf);
       const memberOf = (server) => ensemble.members[servers.indexOf(server)];
       return {
         servers,
         leader: async () => servers[(await ensemble.leader()).sid - 1],
         async restart(server) {
           await memberOf(server).stop();
-          await memberOf(server).start();
+          return serverOf(await memberOf(server).start());
         },
         isolate: (server) => namespaces.isolate(memberOf(server).sid),
         end,

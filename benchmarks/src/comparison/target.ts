@@ -12,6 +12,8 @@ export interface RunningServer {
   readonly pid: number;
   readonly port: number;
   readonly dataDir: string;
+  /** The server's address behind the link of `linkMegabits`, or undefined if it has no such link. */
+  readonly linkHost?: string | undefined;
   /** Returns the longest event-loop stall since the previous call, or undefined if this server is not instrumented. */
   longestStall(): Promise<Stall | undefined>;
   /** Returns the end of what the process has written to its standard output and standard error. */
@@ -27,8 +29,11 @@ export interface RunningEnsemble {
   readonly servers: readonly RunningServer[];
   /** Returns the current leader. */
   leader(): Promise<RunningServer>;
-  /** Stops a member gracefully, starts it again, and waits until it serves. `servers` keeps the old process. */
-  restart(server: RunningServer): Promise<unknown>;
+  /**
+   * Stops a member gracefully, starts it again, and waits until it serves. Returns the new process. `servers` keeps the
+   * old one, which still identifies the member.
+   */
+  restart(server: RunningServer): Promise<RunningServer>;
   /** Partitions a member from the other members, but not from its clients. It needs `hasNamespaces`. */
   isolate(server: RunningServer): Promise<unknown>;
   /** Stops the processes and removes their data. */
@@ -90,7 +95,16 @@ export interface ShellPrograms {
   copy(task: { from: string; to: string; file: string }): Program[];
 }
 
-interface ProbeOptions {
+export interface LaunchOptions {
+  /** Returns what precedes a server's command line. */
+  readonly commandPrefix?: (dataDir: string) => string[];
+  /** Replaces the options of a JVM, including its heap limit. */
+  readonly jvmFlags?: readonly string[];
+  /**
+   * Runs each server in its own network namespace, from which it sends to `linkHost`'s clients at this many Mbit/s. It
+   * has no effect if the machine does not allow that.
+   */
+  readonly linkMegabits?: number;
   /** Whether Node.js servers run the probe behind `longestStall`. Default: true. */
   readonly measuresStalls?: boolean;
 }
@@ -108,22 +122,20 @@ export interface Target {
   start(
     dataDir?: string,
     settings?: Settings,
-    more?: ProbeOptions & { readonly heapMegabytes?: number },
+    more?: LaunchOptions & { readonly heapMegabytes?: number },
   ): Promise<RunningServer>;
   /**
    * Starts a three-server ensemble with these additional settings, and waits until it serves clients. `nodeFlags` are
    * passed to the Node.js processes of Vivarium. `quorumProxy` receives each quorum port, and returns the port to which
-   * the other members connect instead. `commandPrefix` returns what precedes a member's command line. `hasNamespaces`
-   * runs each member in its own network namespace, which needs root. `memberSettings` has further settings for each
-   * member, in the order of `servers`.
+   * the other members connect instead. `hasNamespaces` runs each member in its own network namespace, which needs
+   * root. `memberSettings` has further settings for each member, in the order of `servers`.
    */
   startEnsemble(
     settings?: Settings,
-    more?: ProbeOptions & {
+    more?: LaunchOptions & {
       readonly observers?: number;
       readonly nodeFlags?: readonly string[];
       readonly quorumProxy?: (port: number) => Promise<number>;
-      readonly commandPrefix?: (dataDir: string) => string[];
       readonly hasNamespaces?: boolean;
       readonly memberSettings?: readonly Settings[];
     },
@@ -138,6 +150,8 @@ export interface Target {
   ): Promise<Readonly<Record<string, number>>>;
   /** Returns the program that runs a library's clients, installing the library if necessary. See incident-clients.ts. */
   incidentClients(library: ClientLibrary): Promise<Program>;
+  /** Returns the command line of ManyCaches.java, with these system properties. ZooKeeper servers only. */
+  curatorCaches?(properties: Settings): Promise<Program>;
   /** Dumps a transaction log with this target's tool and discards the output. */
   dumpLog(file: string): Promise<void>;
   /** Runs `vivarium backup` against the admin server of a running server. Vivarium only. */

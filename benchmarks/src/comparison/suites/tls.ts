@@ -25,7 +25,7 @@ const CONNECTIONS = 2000;
 /** Number of warm-up connections. */
 const WARM_UP = 200;
 
-const pem = (name: string) =>
+export const pem = (name: string) =>
   fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}.pem`, import.meta.url));
 export const CLIENT_CERTIFICATE = pem("bob");
 /** Both servers are limited to this version and cipher suite, so that a difference in their defaults has no effect. */
@@ -88,7 +88,7 @@ export const handshakes: Suite = {
 };
 
 /** Returns the settings of mutual TLS for clients ("ssl") or between members ("ssl.quorum"). */
-const mutualTls = (prefix: "ssl" | "ssl.quorum"): Settings => ({
+export const mutualTls = (prefix: "ssl" | "ssl.quorum"): Settings => ({
   [`${prefix}.keyStore.location`]: pem("server"),
   [`${prefix}.trustStore.location`]: pem("ca"),
   [`${prefix}.clientAuth`]: "need",

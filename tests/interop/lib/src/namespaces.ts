@@ -107,6 +107,21 @@ export class Namespaces {
     return ["ip", "netns", "exec", this.#name(sid)];
   }
 
+  /** Like `enter`, but the program still sees its cgroup's limits. `ip netns exec` hides them by mounting a new /sys. */
+  enterWithCgroups(sid: number): string[] {
+    return ["nsenter", `--net=/var/run/netns/${this.#name(sid)}`];
+  }
+
+  /** Limits the rate at which a server sends to its clients. The queue is long, so that no packet is lost. */
+  async limitClientLink(sid: number, megabitsPerSecond: number): Promise<void> {
+    await needPrograms(["tc"], ["iproute2"]);
+    const server = this.#name(sid);
+    const bucket = ["tbf", "rate", `${megabitsPerSecond}mbit`, "burst", "1mb", "limit", "100mb"];
+    await must("tc", ["-n", server, "qdisc", "replace", "dev", "clients", "root", ...bucket]);
+    // The congestion control decides how large the send buffers grow, and its default differs between machines.
+    await ip("-n", server, "route", "replace", `${clientsAddress(sid, 0)}/30`, "dev", "clients", "congctl", "cubic");
+  }
+
   /** Forwards 127.0.0.1:`port` to the same port in the server's namespace. */
   forward(sid: number, port: number): Promise<void> {
     const server = createServer({ noDelay: true, pauseOnConnect: true }, (near) => {
