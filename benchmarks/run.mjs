@@ -37,7 +37,7 @@ Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about two h
   --only SUITE,...   Run only these suites; "failover" selects all that start with "failover."
   --rounds N         Number of rounds (slow suites run half as many)
   --seconds S        Duration of each load
-  --znodes N         Number of znodes in the "memory" suite
+  --znodes N         Number of znodes in the "memory" and "crowd" suites
   --large-znodes N   Number of znodes in the "large" suite
   --ephemerals N     Number of ephemeral nodes in the "transactions" and "stability" suites
   --minutes N        Duration of the "stability" suite, which runs only if --only names it

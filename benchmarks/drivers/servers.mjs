@@ -263,6 +263,7 @@ function writeDocs(runs) {
   // The CPU times of the longest turns are diagnostics, which only latest.json has.
   const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !key.startsWith("turn."));
   const isEtcd = (row) => row.peer?.role === "etcd";
+  const isCapacity = ({ key }) => key.startsWith("capacity.") || key.startsWith("crowd.");
   const incidents = incidentTable(runs, failoverSuites) || "The published runs do not include the incidents.";
   const incidentKeys = runs.flatMap(({ metrics }) => Object.keys(metrics)).filter(isIncident);
   writeSections(join(root, "README.md"), { headline: readmeSection(runs) });
@@ -276,9 +277,11 @@ function writeDocs(runs) {
     projection: projectionTable(runs),
     goals: goalsTable(runs),
     incidents,
+    capacity:
+      otherTable(others.filter(isCapacity), columnNames(runs)) || "The published runs do not include these suites.",
     etcd: etcdTable(others.filter(isEtcd)),
     others: otherTable(
-      others.filter((row) => !isEtcd(row)),
+      others.filter((row) => !isEtcd(row) && !isCapacity(row)),
       columnNames(runs),
     ),
   });

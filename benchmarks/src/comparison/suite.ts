@@ -50,6 +50,10 @@ export const scales = {
   },
 } as const satisfies Record<string, Scale>;
 
+/** Reduces a count in proportion to the scale's number of sessions, so that `--quick` runs a smaller load. */
+export const scaledCount = ({ sessions }: Scale, fullCount: number): number =>
+  Math.ceil((fullCount * sessions) / scales.full.sessions);
+
 /** One data series of a plot. */
 export interface Series {
   readonly plot: string;

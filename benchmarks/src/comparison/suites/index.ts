@@ -1,8 +1,10 @@
 /** All suites, in the order in which they run. */
 import type { Suite } from "../suite.ts";
 import { archive } from "./archive.ts";
+import { capacitySuites } from "./capacity.ts";
 import { changes } from "./changes.ts";
 import { connections, latency } from "./connections.ts";
+import { crowd } from "./crowd.ts";
 import { curves } from "./curves.ts";
 import { ensemble } from "./ensemble.ts";
 import { etcd } from "./etcd.ts";
@@ -51,6 +53,8 @@ export const suites: readonly Suite[] = [
   changes,
   ...failoverSuites,
   stability,
+  ...capacitySuites,
+  crowd,
   opening,
   start,
   ...workloadSuites,
