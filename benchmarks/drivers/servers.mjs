@@ -238,7 +238,9 @@ const sideBySide = (runs) => [goalsTable(runs), otherTable(rowsOfRuns(runs, othe
 const comparison = (results) =>
   otherTable(otherRows(results, { except: [] }), { candidate: results.commit, baseline: results.names.baseline });
 
-const remarks = (runs) => runs.flatMap((results) => results.remarks.map(({ text }) => `- ${text}`)).join("\n");
+/** Lists the caveats. One that several suites share appears once. */
+const remarks = (runs) =>
+  [...new Set(runs.flatMap((results) => results.remarks.map(({ text }) => `- ${text}`)))].join("\n");
 const runsWithCaveats = (runs) => [describeRuns(runs), remarks(runs)].filter(Boolean).join("\n\nCaveats:\n\n");
 
 /** Draws each plot from the last run that has data for it, and returns the Markdown that shows the plots. */
