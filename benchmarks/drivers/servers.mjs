@@ -238,7 +238,9 @@ const sideBySide = (runs) => [goalsTable(runs), otherTable(rowsOfRuns(runs, othe
 const comparison = (results) =>
   otherTable(otherRows(results, { except: [] }), { candidate: results.commit, baseline: results.names.baseline });
 
-const remarks = (runs) => runs.flatMap((results) => results.remarks.map(({ text }) => `- ${text}`)).join("\n");
+/** Lists the caveats. One that several suites share appears once. */
+const remarks = (runs) =>
+  [...new Set(runs.flatMap((results) => results.remarks.map(({ text }) => `- ${text}`)))].join("\n");
 const runsWithCaveats = (runs) => [describeRuns(runs), remarks(runs)].filter(Boolean).join("\n\nCaveats:\n\n");
 
 /** Draws each plot from the last run that has data for it, and returns the Markdown that shows the plots. */
@@ -263,6 +265,7 @@ function writeDocs(runs) {
   // The CPU times of the longest turns are diagnostics, which only latest.json has.
   const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !key.startsWith("turn."));
   const isEtcd = (row) => row.peer?.role === "etcd";
+  const isCapacity = ({ key }) => key.startsWith("capacity.") || key.startsWith("crowd.");
   const incidents = incidentTable(runs, failoverSuites) || "The published runs do not include the incidents.";
   const incidentKeys = runs.flatMap(({ metrics }) => Object.keys(metrics)).filter(isIncident);
   writeSections(join(root, "README.md"), { headline: readmeSection(runs) });
@@ -276,9 +279,11 @@ function writeDocs(runs) {
     projection: projectionTable(runs),
     goals: goalsTable(runs),
     incidents,
+    capacity:
+      otherTable(others.filter(isCapacity), columnNames(runs)) || "The published runs do not include these suites.",
     etcd: etcdTable(others.filter(isEtcd)),
     others: otherTable(
-      others.filter((row) => !isEtcd(row)),
+      others.filter((row) => !isEtcd(row) && !isCapacity(row)),
       columnNames(runs),
     ),
   });
