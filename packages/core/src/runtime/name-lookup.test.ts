@@ -32,12 +32,23 @@ test("the last result is used while DNS is unavailable", async () => {
   }
 });
 
-test("a name that no longer exists fails, but a local name keeps its last address", async () => {
+test("a name that no longer exists fails, but its last address stays known", async () => {
   const { names } = lookupReturning(resolvedTo("10.0.0.1"), failure("ENOTFOUND"));
   await names.addresses("zk1");
   await assert.rejects(names.addresses("zk1"), /ENOTFOUND/);
-  assert.deepEqual(await names.ownAddresses("zk1"), resolvedTo("10.0.0.1"));
-  await assert.rejects(names.ownAddresses("zk2"), /ENOTFOUND/);
+  assert.deepEqual(await names.lastKnown("zk1"), { addresses: resolvedTo("10.0.0.1"), isDenied: true });
+  await assert.rejects(names.lastKnown("zk2"), /ENOTFOUND/);
+});
+
+test("a name stays denied while the resolver hangs, and not after it has returned", async () => {
+  for (const [next, address, isDenied] of [
+    ["nothing", "10.0.0.1", true],
+    [resolvedTo("10.0.0.2"), "10.0.0.2", false],
+  ] as const) {
+    const { names } = lookupReturning(resolvedTo("10.0.0.1"), failure("ENOTFOUND"), next);
+    for (let i = 0; i < 2; i++) await names.lastKnown("zk1");
+    assert.deepEqual(await names.lastKnown("zk1"), { addresses: resolvedTo(address), isDenied });
+  }
 });
 
 test("only one query per name is in flight", async () => {

@@ -22,7 +22,7 @@ export interface NameLookupOptions<Address> {
  *   - only one query per name is in flight, shared by all callers;
  *   - if a query times out or fails temporarily, the last result is used.
  *
- * If DNS reports that a name does not exist, the lookup fails, because its old address may now belong to another host.
+ * If DNS reports that a name does not exist, {@link addresses} fails, because the old address may now belong to another host.
  */
 export class NameLookup<Address> {
   readonly #resolver: (host: string) => Promise<Address[]>;
@@ -50,13 +50,15 @@ export class NameLookup<Address> {
   }
 
   /**
-   * Like {@link addresses}, for a name of this machine. It uses the last result even if the name no longer exists. That
-   * is safe, because listening fails if the address no longer belongs to this machine.
+   * Like {@link addresses}, but uses the last result even if the name no longer exists. `isDenied` is then true.
+   *
+   * @throws the resolver's error, if the name has never resolved
    */
-  async ownAddresses(host: string): Promise<Address[]> {
+  async lastKnown(host: string): Promise<{ addresses: Address[]; isDenied: boolean }> {
     const last = this.#lastResults.get(host);
-    if (last === undefined) return this.#query(host).result;
-    return this.#resultOr(host, last.addresses).catch(() => last.addresses);
+    if (last === undefined) return { addresses: await this.#query(host).result, isDenied: false };
+    const addresses = await this.#resultOr(host, last.addresses).catch(() => last.addresses);
+    return { addresses, isDenied: !(this.#lastResults.get(host) ?? last).exists };
   }
 
   /** The timeout starts with the query, so the later steps of one handshake do not each wait for it again. */
@@ -124,6 +126,15 @@ export function lookupFor({ host, addresses }: ConnectOptions): LookupFunction {
   if (addresses === undefined) return sharedLookup;
   const known = addresses.map((address) => ({ address, family: isIP(address) }));
   return lookupOption(async (name) => (name === host ? known : nameLookup.addresses(name)));
+}
+
+/** Like {@link sharedLookup}, but if the name no longer exists, it calls `onDenied` and answers with the last addresses. */
+export function lastKnownLookup(onDenied: () => void): LookupFunction {
+  return lookupOption(async (host) => {
+    const { addresses, isDenied } = await nameLookup.lastKnown(host);
+    if (isDenied) onDenied();
+    return addresses;
+  });
 }
 
 /** Adapts a resolver to `net.connect`, which requests either all addresses, to try in turn, or only the first. */

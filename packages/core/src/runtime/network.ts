@@ -174,6 +174,11 @@ export interface ConnectOptions {
    */
   addresses?: readonly string[];
   /**
+   * If DNS denies that `host` exists, connects to its last addresses and sets {@link Connection.bypassesDns}. Servers use
+   * it for each other, without `addresses`. A network may ignore it.
+   */
+  keepsLastAddress?: boolean;
+  /**
    * The connection fails with ETIMEDOUT if it is not established within this time. Default: the operating system's
    * timeout.
    */

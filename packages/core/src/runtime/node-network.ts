@@ -8,7 +8,7 @@ import { BusyPoll } from "./busy-poll.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
 import { InputQueue } from "./input-queue.ts";
 import { javaScriptRuntime } from "./javascript-runtime.ts";
-import { addressesOf, lookupFor, nameLookup } from "./name-lookup.ts";
+import { addressesOf, lastKnownLookup, lookupFor, nameLookup } from "./name-lookup.ts";
 import {
   type Connection,
   type ConnectOptions,
@@ -78,8 +78,12 @@ export class NodeNetwork implements Network {
 
   connect(options: ConnectOptions): Connection {
     const { host, port, localAddress, timeoutMs, zeroCopyReads = false } = options;
-    const connectOptions = { host, port, localAddress, lookup: lookupFor(options), noDelay: true, allowHalfOpen: true };
     const connection = new NodeConnection(null);
+    const onDenied = (): void => {
+      connection.bypassesDns = true;
+    };
+    const lookup = options.keepsLastAddress ? lastKnownLookup(onDenied) : lookupFor(options);
+    const connectOptions = { host, port, localAddress, lookup, noDelay: true, allowHalfOpen: true };
     const callback = (size: number, bytes: Uint8Array) => connection.receive(bytes.subarray(0, size));
     const reads = zeroCopyReads && CAN_SHARE_READ_BUFFER ? { onread: { buffer: readBuffers().large, callback } } : {};
     connection.connectTcp((attempt) => net.connect({ ...connectOptions, ...reads, ...attempt }), timeoutMs);
@@ -213,8 +217,9 @@ export function refuseForLackOfDescriptors(socket: net.Socket): Error {
 export async function listeningAddress(host: string | undefined): Promise<string | undefined> {
   if (host === undefined || isWildcardAddress(host)) return undefined;
   if (net.isIP(host) !== 0) return host;
+  // The address of a denied name is safe to use, because listening fails if it no longer belongs to this machine.
+  const { addresses } = await nameLookup.lastKnown(host);
   // A name may have both IPv4 and IPv6 addresses. Prefer IPv4, as Java does, because some peers know only that address.
-  const addresses = await nameLookup.ownAddresses(host);
   return (addresses.find(({ family }) => family === 4) ?? addresses[0])?.address;
 }
 
@@ -287,6 +292,7 @@ class NodeConnection implements Connection {
   remotePort = 0;
   localAddress = "";
   localPort = 0;
+  declare bypassesDns?: boolean;
   onConnect: () => void = noop;
   onData: (chunk: Uint8Array) => void = noop;
   onDrain: () => void = noop;

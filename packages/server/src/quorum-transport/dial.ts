@@ -17,7 +17,7 @@ export interface DialOptions {
   network: Network;
   /**
    * The server's addresses; at least one. Host names are resolved on every dial, because a server's IP address can
-   * change.
+   * change. A name that no longer resolves is dialled at its last addresses.
    */
   addresses: readonly DialTarget[];
   timeoutMs: number;
@@ -71,7 +71,8 @@ export class Dial {
 
   #connect(target: DialTarget): void {
     const { network, timeoutMs, redial, zeroCopyReads = false } = this.#options;
-    const connection = network.connect({ host: target.ip ?? target.host, port: target.port, timeoutMs, zeroCopyReads });
+    const host = target.ip ?? target.host;
+    const connection = network.connect({ host, port: target.port, timeoutMs, zeroCopyReads, keepsLastAddress: true });
     if (target.ip !== undefined) connection.bypassesDns = true;
     this.#pending.set(connection, target);
     connection.onConnect = () => this.#onConnect(connection, target);

@@ -27,8 +27,9 @@ const reverseLookup = new NameLookup({ resolver: reverseNames, timeoutMs: 250 })
  */
 export const memberResolver: HostResolver = {
   async addressesOf(name) {
-    const results = await nameLookup.addresses(name).catch(() => []);
-    return results.map(({ address }) => address);
+    const known = await nameLookup.lastKnown(name).catch(() => null);
+    // The last address of a denied name may belong to another host by now.
+    return known === null || known.isDenied ? [] : known.addresses.map(({ address }) => address);
   },
 
   namesOf: (address) => reverseLookup.addresses(address).catch(() => []),
