@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, reconfig } from "@vivarium/test-support";
 import { Ensemble } from "../testing/ensemble.ts";
-import type { Member } from "../testing/member.ts";
+import { hostOf, type Member } from "../testing/member.ts";
 
 const TICK_MS = 1000;
 const SETTINGS = { reconfigEnabled: true, skipACL: "yes", tickTime: TICK_MS };
@@ -99,4 +99,22 @@ test("the other members elect a leader if the successor stops responding after i
   await ensemble.until("the leader has stepped down", () => leader.role === null && second.role === null);
   await ensemble.until("two of three serve", () => leader.role !== null && second.role !== null, 1.5 * TICK_MS);
   await assertAcceptsWrites(ensemble, leader);
+});
+
+test("a follower waits for a successor that still reports the previous leader", async () => {
+  let successorLatencyMs = 1;
+  const latencyMs = (from: string, to: string) => (from === hostOf(3) && to === hostOf(1) ? successorLatencyMs : 1);
+  const ensemble = await Ensemble.start({ latencyMs, settings: { ...SETTINGS, leaderTransferTimeoutMs: 5 * TICK_MS } });
+  const [first, second, leader] = ensemble.members as [Member, Member, Member];
+  const admin = await ensemble.client(leader);
+  successorLatencyMs = 0.8 * TICK_MS;
+  admin.send(reconfig({ joiningServers: `leader=${first.id}` }));
+  await ensemble.until("the other follower has left", () => second.role === null);
+  successorLatencyMs = 1;
+  // The follower polls the successor after half a tick.
+  await ensemble.run(0.7 * TICK_MS);
+  assert.deepEqual([first.role, second.role], ["follower", null]);
+  assert.equal(second.logged("warn").filter((message) => message === "looking for a leader again").length, 1);
+  await ensemble.until("the named follower leads", () => first.role === "leader", TICK_MS / 4);
+  await assertAcceptsWrites(ensemble, first);
 });

@@ -146,3 +146,29 @@ test("a leader steps down if its hung disk keeps a voter from syncing, and the o
   await behind.start();
   await assertServe(ensemble, [behind, other], 4);
 });
+
+test("a member that elects a follower with a delayed vote joins the real leader at once, and keeps its client", async () => {
+  const ensemble = await Ensemble.start({ latencyMs: 1, settings: { tickTime: 2000, connectionHoldMs: 1000 } });
+  const [first, second, third] = ensemble.members as [Member, Member, Member];
+  const client = await ensemble.client(first, { timeOut: 30_000 });
+  // Server 2's vote for itself is delayed, and servers 1 and 3 refuse each other's connections.
+  ensemble.network.cut(first.host, second.host);
+  ensemble.network.cut(second.host, first.host);
+  first.dns.set(third.host, "10.9.9.9");
+  third.dns.set(first.host, "10.9.9.9");
+  await third.kill();
+  await ensemble.settle();
+  await third.start();
+  await ensemble.waitUntilServing([second, third]);
+  for (const { dns } of ensemble.members) dns.clear();
+  ensemble.heal();
+  await ensemble.until("server 1 follows", () => first.role === "follower", 100);
+  const elected = first.logs.records.filter(({ message }) => message === "elected");
+  assert.deepEqual(
+    elected.map(({ fields }) => fields["leader"]),
+    [3, 2, 3],
+  );
+  assert.equal(await client.outcome(create("/after")), "OK");
+  await ensemble.assertConverged();
+  await ensemble.end();
+});
