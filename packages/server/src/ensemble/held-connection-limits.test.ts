@@ -202,3 +202,39 @@ test("a held connection does not continue if its session has expired, but its cl
   assert.deepEqual([client.take(), observer.peer.status().stats.connectionsKept], [[], 0]);
   await ensemble.end();
 });
+
+test("a connection whose hold has run out is closed, although its timer is late", async () => {
+  const { ensemble, leader, first, second, client } = await start({
+    settings: { connectionHoldMs: 1000, syncLimit: 100, initLimit: 100 },
+  });
+  second.disk.syncDelayMs = 20;
+  await leader.kill();
+  await ensemble.settle();
+  assert.deepEqual([first.role, client.isClosed], [null, false]);
+  // The member's time jumps past the deadline, and no timer fires.
+  first.slowDown(1000);
+  first.peer.status();
+  first.slowDown(0);
+  await ensemble.waitUntilServing();
+  await ensemble.run(100);
+  assert.deepEqual([countsOf(first), client.isClosed], [{ timeout: 1 }, true]);
+  await ensemble.end();
+});
+
+test("a parked connection whose client has given up does not take the session back", async () => {
+  const { ensemble, first, second, client } = await start({ latencyMs: 1 });
+  const { listener } = second.peer.server;
+  listener.awaitSuccessor(10_000);
+  const abandoned = await ensemble.connect(second);
+  abandoned.sendConnectRequest({ ...client.session, timeOut: 30_000 });
+  await ensemble.settle();
+  const resumed = await ensemble.client(first, { ...client.session, timeOut: 30_000 });
+  // The server has read the end of the stream, but the socket is still open when the wait ends.
+  ensemble.network.cut(second.host, abandoned.connection.localAddress);
+  abandoned.connection.end();
+  await ensemble.settle();
+  listener.stopAwaitingSuccessor();
+  await ensemble.settle();
+  assert.equal(await resumed.outcome(create("/n")), "OK");
+  await ensemble.end();
+});

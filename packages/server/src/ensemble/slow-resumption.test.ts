@@ -1,6 +1,7 @@
 /** A resumption waits for a quorum, and its reads for a commit. That wait is the ensemble's, and must not count towards the session's timeout. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { exists } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
@@ -28,3 +29,19 @@ for (const role of ["leader", "follower"]) {
     });
   }
 }
+
+test("a session does not expire while its reads wait for the record of its resumption", async () => {
+  const ensemble = await Ensemble.start({ settings: { tickTime: 2000 } });
+  const { leader, followers } = ensemble;
+  const { session } = await ensemble.client(leader, { timeOut: 4000 });
+  for (const { disk } of followers) disk.syncDelayMs = 8000;
+  const client = await ensemble.client(leader, { ...session, timeOut: 4000 });
+  for (const { disk } of followers) disk.syncDelayMs = 0;
+  client.send(exists("/"));
+  await ensemble.run(7000);
+  assert.equal(client.replies.length, 0);
+  await ensemble.run(2000);
+  assert.equal(leader.tree.sessions.has(session.sessionId), true);
+  assert.equal(await client.outcome(exists("/")), "OK");
+  await ensemble.end();
+});
