@@ -61,6 +61,12 @@ export class NameLookup<Address> {
     return { addresses, isDenied: !(this.#lastResults.get(host) ?? last).exists };
   }
 
+  /** Forgets the last result of a name that no longer exists, if one of its addresses has proved to be wrong. */
+  forgetDenied(host: string, isWrong: (address: Address) => boolean): void {
+    const last = this.#lastResults.get(host);
+    if (last?.exists === false && last.addresses.some(isWrong)) this.#lastResults.delete(host);
+  }
+
   /** The timeout starts with the query, so the later steps of one handshake do not each wait for it again. */
   #resultOr(host: string, fallback: Address[]): Promise<Address[]> {
     const { result, timeout } = this.#query(host);

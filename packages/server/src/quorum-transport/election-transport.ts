@@ -7,7 +7,7 @@ import {
   type Member,
 } from "@vivarium/core/protocol";
 import type { Clock, Connection, Handshake, LogThrottle, Network } from "@vivarium/core/runtime";
-import { FairPool, IDLE_CONNECTION_MS, isWildcardAddress, plainHandshake } from "@vivarium/core/runtime";
+import { FairPool, IDLE_CONNECTION_MS, isWildcardAddress, nameLookup, plainHandshake } from "@vivarium/core/runtime";
 import { AwaitedGreeting } from "./awaited-greeting.ts";
 import { Dial, type DialTarget, electionAddresses, isHostName, remoteEnd, withIp } from "./dial.ts";
 import { ElectionChannel } from "./election-channel.ts";
@@ -291,13 +291,17 @@ export class ElectionTransport {
 
   /**
    * Closes the connection to a server because a different server is at its other end. If it has displaced the
-   * connection to the right server, that server is dialled again.
+   * connection to the right server, that server is dialled again. If DNS denies the server's name, this address is not
+   * used for it until the name resolves again.
    */
   closeMisdirected(serverId: number, problem: string): void {
     const peer = this.#peers.get(serverId);
     if (peer?.channel == null) return;
     const fields = { serverId, peer: peer.channel.remoteEnd, problem };
     this.#options.log.warn("closed an election connection to the wrong server; a DNS answer may be stale", fields);
+    const { remoteAddress } = peer.channel;
+    for (const { host } of this.#addressesOf(serverId))
+      nameLookup.forgetDenied(host, ({ address }) => address === remoteAddress);
     this.#closeChannel(peer);
     if (peer.known !== null && !peer.hasDialledKnownIp && this.#options.members.has(serverId)) this.#dial(peer);
     this.#forgetUnknown(peer);

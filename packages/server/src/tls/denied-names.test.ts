@@ -4,8 +4,10 @@ import dns from "node:dns/promises";
 import { syncBuiltinESMExports } from "node:module";
 import { isIP } from "node:net";
 import { type TestContext, test } from "node:test";
-import { type Handshake, plainHandshake } from "@vivarium/core/runtime";
+import { type Handshake, LogThrottle, plainHandshake } from "@vivarium/core/runtime";
 import { Dial } from "../quorum-transport/dial.ts";
+import { ElectionTransport } from "../quorum-transport/election-transport.ts";
+import { member } from "../quorum-transport/testing/transport-fixture.ts";
 import { openHandshakes } from "./open-handshakes.ts";
 import { configOf, SecurePort } from "./testing/secure-port.ts";
 import { testdata } from "./testing/testdata.ts";
@@ -57,7 +59,7 @@ async function open(t: TestContext, { certificate = "server.pem", host = `zk${++
     }
     return outcome;
   };
-  return { dial, tls: handshakes.peers };
+  return { dial, host, port, tls: handshakes.peers };
 }
 
 for (const failures of [["ENOTFOUND"], ["EAI_AGAIN"], ["ENOTFOUND", "EAI_AGAIN"]]) {
@@ -66,9 +68,14 @@ for (const failures of [["ENOTFOUND"], ["EAI_AGAIN"], ["ENOTFOUND", "EAI_AGAIN"]
     assert.equal(await dial(plainHandshake, PORT_ADDRESS, ...failures), "connected");
   });
 
-  test(`a certificate that has matched a name by its address still matches after ${failures.join(" and ")}`, async (t) => {
+  const isDenied = failures.includes("ENOTFOUND");
+  test(`a certificate for only the address is ${isDenied ? "refused" : "accepted"} after ${failures.join(" and ")}`, async (t) => {
     const { dial, tls } = await open(t);
-    assert.equal(await dial(tls, PORT_ADDRESS, ...failures), "connected");
+    assert.equal(await dial(tls, PORT_ADDRESS), "connected");
+    assert.match(
+      await dial(tls, ...failures),
+      isDenied ? /its certificate is not for zk\d+\.example \(/ : /^connected$/,
+    );
   });
 }
 
@@ -87,9 +94,30 @@ test("a certificate that lists a denied name is accepted at its last address", a
   assert.equal(await dial(tls, "ENOTFOUND"), "connected");
 });
 
-test("an unknown certificate for the last address of a denied name is refused", async (t) => {
-  const { dial, tls } = await open(t);
-  await dial(plainHandshake, PORT_ADDRESS);
-  for (const failure of ["ENOTFOUND", "EAI_AGAIN"])
-    assert.match(await dial(tls, failure), /its certificate is not for zk\d+\.example \(/);
-});
+for (const [title, answers, outcome] of [
+  ["is not dialled at an address where the wrong server answered", [PORT_ADDRESS, "ENOTFOUND"], /ENOTFOUND/],
+  ["keeps its address if the wrong server connected from another", ["::1", "ENOTFOUND"], /::1/],
+] as const) {
+  test(`a denied name ${title}`, async (t) => {
+    const { dial, host, port } = await open(t);
+    await dial(plainHandshake, ...answers);
+    const { network, clock, logs } = port;
+    const transportOf = (id: number, electionPort: number, onMessage: () => void) => {
+      const addresses = [{ host: PORT_ADDRESS, quorumPort: 0, electionPort }];
+      const members = new Map([
+        [1, { ...member(1), addresses }],
+        [2, member(2, host)],
+      ]);
+      const log = new LogThrottle({ logger: logs.logger, clock });
+      const transport = new ElectionTransport({ network, clock, log, id, members, onMessage });
+      t.after(() => transport.close());
+      return transport;
+    };
+    await new Promise<void>((resolve, reject) => {
+      const own = transportOf(1, 0, () => resolve(own.closeMisdirected(2, "it belongs to another ensemble")));
+      own.listen().then(() => transportOf(2, own.ports[0] ?? 0, () => {}).send(1, Uint8Array.of(1)), reject);
+    });
+    assert.match(await dial(plainHandshake, "ENOTFOUND"), outcome);
+    assert.equal(await dial(plainHandshake, PORT_ADDRESS, "ENOTFOUND"), "connected");
+  });
+}

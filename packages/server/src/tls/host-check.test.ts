@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HostCheck } from "./host-check.ts";
 import { type HostResolver, systemResolver } from "./host-resolver.ts";
-import { type IssuedCertificate, issue } from "./testing/certificates.ts";
+import { issue } from "./testing/certificates.ts";
 
 const forward: Readonly<Record<string, string[]>> = {
   "zk1.example": ["10.0.0.1", "2001:db8::1"],
@@ -66,23 +66,6 @@ for (const [title, host, run, outcome] of cases) {
     assert.deepEqual(await Promise.all(results), [outcome !== "is refused", outcome === "matches"]);
   });
 }
-
-test("a name without addresses matches only the certificate that matched it last", async () => {
-  const lastMatches = new Map<string, string>();
-  const hosts = [IP];
-  const [old, current, foreign] = [issue("old", { hosts }), issue("current", { hosts }), issue("foreign", { hosts })];
-  const matches = (issued: IssuedCertificate, addresses: string[], host = "zk1.example") =>
-    new HostCheck(issued.certificate, {
-      resolver: { ...resolver, addressesOf: async () => addresses },
-      allowReverseDnsLookup: true,
-      lastMatches,
-    }).matchesMember([host]);
-  for (const issued of [old, current]) assert.equal(await matches(issued, ["10.0.0.1"]), true);
-  assert.equal(await matches(current, []), true);
-  for (const issued of [old, foreign]) assert.equal(await matches(issued, []), false);
-  assert.equal(await matches(current, [], "zk2.example"), false);
-  assert.equal(await matches(current, ["10.0.0.9"]), false, "the name has moved");
-});
 
 test("the common name counts only without alternative names, and never as a wildcard for an address", () => {
   const lists = (name: string, hosts: string[], host: string) =>

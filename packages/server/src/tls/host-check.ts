@@ -14,31 +14,17 @@ const DNS_NAME = 2;
 const IP_ADDRESS = 7;
 /** Limits the forward lookups that one address or certificate can cause. */
 const MAX_NAMES = 16;
-/** Limits `lastMatches`, because an election greeting can name any host. */
-const MAX_LAST_MATCHES = 1000;
-
-interface HostCheckOptions {
-  readonly resolver: HostResolver;
-  readonly allowReverseDnsLookup: boolean;
-  /**
-   * By host: the fingerprint of the last certificate that matched it without listing it. The checks of a port share and
-   * update it. See docs/internals/quorum-protocol.md#host-names-that-do-not-resolve.
-   */
-  readonly lastMatches?: Map<string, string>;
-}
 
 /** Compares one certificate with host names and addresses. Its methods never reject: a failed lookup is no match. */
 export class HostCheck {
   readonly #certificate: X509Certificate;
   readonly #resolver: HostResolver;
   readonly #allowsReverseLookup: boolean;
-  readonly #lastMatches: Map<string, string>;
 
-  constructor(certificate: X509Certificate, options: HostCheckOptions) {
+  constructor(certificate: X509Certificate, options: { resolver: HostResolver; allowReverseDnsLookup: boolean }) {
     this.#certificate = certificate;
     this.#resolver = options.resolver;
     this.#allowsReverseLookup = options.allowReverseDnsLookup;
-    this.#lastMatches = options.lastMatches ?? new Map();
   }
 
   /** The hosts that the certificate is for, as text for error messages. */
@@ -70,27 +56,12 @@ export class HostCheck {
     return this.#anyResolvesTo(names, address);
   }
 
-  /** Whether the certificate matches an address to which `host` has resolved. A match is remembered. */
-  async matchesHostAt(host: string, address: string): Promise<boolean> {
-    if (!(await this.matchesAddress(address))) return false;
-    const matches = this.#lastMatches;
-    matches.delete(host);
-    matches.set(host, this.#certificate.fingerprint256);
-    const [oldest] = matches.keys();
-    if (oldest !== undefined && matches.size > MAX_LAST_MATCHES) matches.delete(oldest);
-    return true;
-  }
-
-  /**
-   * Whether the certificate lists one of a member's configured hosts, or matches an address of one. A name without an
-   * address matches the certificate that matched it last.
-   */
+  /** Whether the certificate lists one of a member's configured hosts, or matches an address of one. */
   async matchesMember(hosts: readonly string[]): Promise<boolean> {
     if (hosts.some((host) => this.lists(host))) return true;
     return someAsync(hosts, async (host) => {
       const addresses = isIP(host) === 0 ? await this.#resolver.addressesOf(host) : [host];
-      if (addresses.length === 0) return this.#lastMatches.get(host) === this.#certificate.fingerprint256;
-      return someAsync(addresses, (address) => this.matchesHostAt(host, address));
+      return someAsync(addresses, (address) => this.matchesAddress(address));
     });
   }
 

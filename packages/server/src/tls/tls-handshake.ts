@@ -70,7 +70,6 @@ export interface TlsHandshakeOptions {
  */
 export class TlsHandshake implements Handshake {
   readonly #options: TlsHandshakeOptions;
-  readonly #lastMatches = new Map<string, string>();
 
   constructor(options: TlsHandshakeOptions) {
     this.#options = options;
@@ -164,8 +163,7 @@ export class TlsHandshake implements Handshake {
     connection.security = security;
     const chain = rule === "none" && revocations === null ? null : chainOf(secured);
     if (chain === null) return onReady();
-    const { allowReverseDnsLookup } = settings;
-    const check = new HostCheck(chain[0], { resolver, allowReverseDnsLookup, lastMatches: this.#lastMatches });
+    const check = new HostCheck(chain[0], { resolver, allowReverseDnsLookup: settings.allowReverseDnsLookup });
     if (rule === "claimedServer") {
       connection.security = { ...security, verifyServer: (hosts) => verifyServer({ secured, check, hosts, address }) };
     }
@@ -174,9 +172,8 @@ export class TlsHandshake implements Handshake {
       if (checksNow && connection.bypassesDns) {
         // The address may belong to another host by now, which has a valid certificate for it.
         if (!(await check.matchesMember([host]))) return mismatch(check, [host]);
-      } else if (checksNow && !check.lists(host)) {
-        const matches = await (rule === "address" ? check.matchesAddress(address) : check.matchesHostAt(host, address));
-        if (!matches) return mismatch(check, [host, address]);
+      } else if (checksNow && !check.lists(host) && !(await check.matchesAddress(address))) {
+        return mismatch(check, [host, address]);
       }
       return (await revocations?.problemOf(chain)) ?? null;
     };
