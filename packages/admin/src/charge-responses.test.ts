@@ -32,7 +32,7 @@ test("a caller that does not read a large response is disconnected when the memo
 });
 
 test("admin commands are charged to the server's budget, and probes are answered when it is exhausted", async (t) => {
-  const fixture = await startAdminFixture(t, { bufferMemoryLimit: "1000" });
+  const fixture = await startAdminFixture(t, { memoryLimit: "0", bufferMemoryLimit: "1000" });
   await assert.rejects(fixture.request("/commands/ruok"));
   assert.equal(fixture.server.status().budget.shedCountOf("admin"), 1);
   assert.equal((await fixture.request("/livez")).status, 200);

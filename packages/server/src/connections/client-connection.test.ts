@@ -26,6 +26,7 @@ function setup() {
     mayReceiveEvent: () => true,
     needsFlush: () => {},
     closing: () => {},
+    recountWatchesLater: () => {},
     memoryBudget,
     unsentOutput: new UnsentOutput(memoryBudget),
     clock,

@@ -272,3 +272,18 @@ test("a path that many connections watch is charged once, also after the first h
   assert.ok(budget.usedBytes < before);
   await bed.stop();
 });
+
+test("a connection whose watch exhausts the budget by adding to another's charge is not shed in the middle of its reply", async () => {
+  const bed = await TestBed.start({ ...SMALL_BUDGET, bufferMemoryLimit: 2 << 20 });
+  const { budget } = bed.running.status();
+  const [first, second] = [await bed.client(), await bed.client({ address: "10.0.1.1" })];
+  const watch = (client: RawClient, prefix: string, batch: number) => {
+    client.sendBatch(...times(100, (i) => exists(`/${prefix}${100 * batch + i}`, true)));
+    return bed.settle();
+  };
+  for (let batch = 0; batch < 20; batch++) await watch(first, "shared", batch);
+  for (let batch = 0; budget.limitBytes - budget.usedBytes > 100_000; batch++) await watch(second, "own", batch);
+  for (let batch = 0; batch < 20 && !second.isClosed; batch++) await watch(second, "shared", batch);
+  assert.deepEqual([first.isClosed, second.isClosed, bed.logged("error")], [false, true, []]);
+  await bed.stop();
+});

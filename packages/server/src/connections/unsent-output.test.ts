@@ -4,6 +4,7 @@ import { test } from "node:test";
 import {
   create,
   exists,
+  getChildren,
   getData,
   ping,
   type RawClient,
@@ -72,6 +73,7 @@ const REQUESTS: [title: string, request: Request, waits: boolean, address?: stri
   ["a large read from an address that has little output", getData("/large"), false, "10.0.3.1"],
   ["a small read", getData("/small"), false],
   ["the Stat of a large node", exists("/large"), false],
+  ["a list of 2,000 short names", getChildren("/small"), false],
   ["a ping", ping, false],
   ["a write", setData("/small", "x"), false],
   ["a long setWatches", watchAll(times(3000, (i) => `/watched-${i}`)), false],
@@ -81,6 +83,9 @@ for (const [title, request, waits, address = "10.0.1.1"] of REQUESTS) {
   test(`${title} ${waits ? "waits" : "does not wait"} while memory is short`, async () => {
     const { bed, connect, fillMemory } = await startServer();
     const [client] = (await connect(1, () => address)) as [RawClient];
+    client.sendBatch(...times(2000, (i) => create(`/small/${i}`)));
+    await bed.clock.run(100);
+    client.take();
     const holders = await fillMemory();
     client.send(request);
     await bed.clock.run(100);
@@ -122,6 +127,34 @@ test("a read waits for at most a third of its session's timeout, and the session
   assert.equal(alive.replies.length, 1);
   await bed.clock.run(3000);
   assert.equal(await (await bed.client()).outcome(exists("/ephemeral")), "NONODE");
+  await bed.stop();
+});
+
+test("pipelined reads share one wait", async () => {
+  const { bed, connect, fillMemory } = await startServer();
+  const [client] = (await connect(1, undefined, 3000)) as [RawClient];
+  await fillMemory();
+  client.sendBatch(...times(20, () => getData("/large")));
+  await bed.clock.run(1400);
+  assert.equal(client.replies.length, 20);
+  client.send(getData("/large"));
+  await bed.clock.run(500);
+  assert.equal(client.replies.length, 20, "a later read has its own wait");
+  await bed.stop();
+});
+
+test("one unread reply delays no read, even if watches have nearly filled the budget", async () => {
+  const { bed, connect } = await startServer();
+  const { budget } = bed.running.status();
+  const [watcher, holder, client] = (await connect(3)) as [RawClient, RawClient, RawClient];
+  for (let i = 0; budget.limitBytes - budget.usedBytes > 1_500_000; i++)
+    await watcher.call(exists(`/${i}${"w".repeat(100_000)}`, true));
+  holder.connection.pause();
+  holder.send(getData("/large"));
+  await bed.settle();
+  client.send(getData("/large"));
+  await bed.settle();
+  assert.equal(client.replies.length, 1);
   await bed.stop();
 });
 

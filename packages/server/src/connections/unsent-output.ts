@@ -26,11 +26,11 @@ export class UnsentOutput {
   }
 
   /**
-   * Whether unsent output takes more than the budget has left. Without such output, waiting would free nothing, so memory is
-   * then not short even if the budget is full.
+   * Whether unsent output takes more than the budget has left. With little such output, waiting would free almost nothing, so
+   * memory is then not short even if the budget is full.
    */
   get isShort(): boolean {
-    return this.#bytes > 0 && this.#bytes > this.#budget.limitBytes - this.#budget.usedBytes;
+    return this.#bytes >= LARGE_SHARE_BYTES && this.#bytes > this.#budget.limitBytes - this.#budget.usedBytes;
   }
 
   /** @param bytes the memory that the connection's output takes; 0 if that is small */

@@ -1,6 +1,6 @@
 import { invariant } from "@vivarium/core/base";
 import { type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
-import { OpCode } from "@vivarium/core/protocol";
+import { ExtendedOp, OpCode } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
 import {
   type ClientConnection,
@@ -23,6 +23,8 @@ const REQUEST_BYTES = 256;
 /** The share of the session timeout for which a read may wait for memory. Apache's client is idle for a third, and gives up after two. */
 const MEMORY_WAIT_SHARE = 1 / 3;
 const MEMORY_CHECK_INTERVAL_MS = 250;
+/** What a child adds to a list, besides its name. */
+const NAME_LENGTH_BYTES = 4;
 
 export interface RequestLimits extends WriteLimits {
   /** Above this many unanswered requests in total, connections with pending requests are paused. 0 means no limit. */
@@ -155,7 +157,8 @@ export class Admission {
     const isQueued = connection.awaitsResumption || receiveBuffer.syncs > 0;
     const replyBytes = isShort || isQueued ? this.#largeReplyBytes(connection, request.type, body) : 0;
     if (isShort && replyBytes > 0 && this.#waitForMemory(connection, replyBytes)) return true;
-    receiveBuffer.memoryWaitEndMs = 0;
+    // Pipelined reads share one wait. Otherwise they could keep the session of a dead client alive for long.
+    if (receiveBuffer.memoryWaitEndMs !== 0 && receiveBuffer.frames.pending === 0) receiveBuffer.memoryWaitEndMs = 0;
     request.replyBytes = isQueued ? replyBytes : 0;
     return false;
   }
@@ -163,7 +166,10 @@ export class Admission {
   /** Estimates the size of a reply. Returns 0 if it is small. */
   #largeReplyBytes(caller: ClientConnection, type: number, reader: BorrowedReader): number {
     const { tree, limits } = this.#host;
-    const bytes = readWeight(tree, { type, caller, reader, growthBytes: 0 }) - reader.remaining * PARSED_BYTE_WEIGHT;
+    // The replay of watch events is a part of a resumption, and is usually empty.
+    if (type === ExtendedOp.getEvents) return 0;
+    const weight = readWeight(tree, { type, caller, reader, growthBytes: 0, childWeight: NAME_LENGTH_BYTES });
+    const bytes = weight - reader.remaining * PARSED_BYTE_WEIGHT;
     return bytes > SMALL_OUTPUT_BYTES ? Math.min(bytes, limits.maxBufferBytes) : 0;
   }
 

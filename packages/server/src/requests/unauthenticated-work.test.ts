@@ -61,7 +61,7 @@ for (const [name, connectRequest] of [
 }
 
 test("an address that opens and abandons many sessions is refused new sessions, and other addresses are unaffected", async () => {
-  const bed = await TestBed.start({ bufferMemoryLimit: 204_800 });
+  const bed = await TestBed.start({ memoryLimit: 0, bufferMemoryLimit: 204_800 });
   let opened = 0;
   for (let i = 0; i < 250; i++) {
     const client = await bed.connect();
@@ -85,7 +85,7 @@ test("a large login waits for one packet of a flooding address, not for all its 
 });
 
 test("the addresses of one IPv6 /64 share one allowance of sessions", async () => {
-  const bed = await TestBed.start({ bufferMemoryLimit: 204_800 });
+  const bed = await TestBed.start({ memoryLimit: 0, bufferMemoryLimit: 204_800 });
   let opened = 0;
   for (let i = 1; i <= 250; i++) {
     const client = await bed.connect(`fd00::${i}`);

@@ -126,7 +126,7 @@ test("connection and handshake limits apply to all I/O threads together", option
 });
 
 test("clients that do not read are disconnected at the memory budget, and others are served", options, async (t) => {
-  const { server, port } = await serve(t, { bufferMemoryLimit: 32 << 20 });
+  const { server, port } = await serve(t, { memoryLimit: 0, bufferMemoryLimit: 32 << 20 });
   const { budget } = server.status();
   const bystander = await clientOf(t, port);
   await bystander.create("/large", new Uint8Array(1_000_000));

@@ -181,7 +181,7 @@ test("where authentication is required, the gateway sends no four-letter word fo
 });
 
 test("gateway buffers count towards the server's memory budget", async (t) => {
-  const { port } = await serve(t, { bufferMemoryLimit: 1 << 20, "jute.maxbuffer": 4 << 20 });
+  const { port } = await serve(t, { memoryLimit: 0, bufferMemoryLimit: 1 << 20, "jute.maxbuffer": 4 << 20 });
   // The gateway would respond with 400 if it buffered the entire body before parsing it.
   await assert.rejects(fetch(`http://127.0.0.1:${port}/v1/multi`, { method: "POST", body: "x".repeat(2 << 20) }));
 });

@@ -23,6 +23,8 @@ export interface ReadToWeigh {
   readonly reader: BorrowedReader;
   /** How much each requested node may grow before the read is executed. */
   readonly growthBytes: number;
+  /** The weight of each child in a complete list, besides its name. Default: its cost. */
+  readonly childWeight?: number;
 }
 
 /**
@@ -64,15 +66,16 @@ function weightOfPart(tree: DataTree, type: number, read: ReadToWeigh): number {
   throw new ProtocolError(`${type} cannot be part of a multiRead`);
 }
 
-function weightOfResponse(tree: DataTree, type: number, { caller, reader, growthBytes }: ReadToWeigh): number {
+function weightOfResponse(tree: DataTree, type: number, read: ReadToWeigh): number {
+  const { caller, reader, growthBytes } = read;
   switch (type) {
     case OpCode.getData:
     case OpCode.getChildren:
     case OpCode.getChildren2:
     case OpCode.getACL:
-      return growthBytes + weightOfNode(tree, type, reader);
+      return growthBytes + weightOfNode(tree, type, read);
     case ExtendedOp.filteredList: {
-      const weight = growthBytes + weightOfNode(tree, type, reader);
+      const weight = growthBytes + weightOfNode(tree, type, read);
       reader.bool();
       return reader.byte() === ListFilter.all ? weight : UNKNOWN_WEIGHT;
     }
@@ -90,11 +93,15 @@ function weightOfResponse(tree: DataTree, type: number, { caller, reader, growth
   }
 }
 
-function weightOfNode({ nodes, acls }: DataTree, type: number, reader: BorrowedReader): number {
+function weightOfNode(
+  { nodes, acls }: DataTree,
+  type: number,
+  { reader, childWeight = CHILD_WEIGHT }: ReadToWeigh,
+): number {
   const pathAt = reader.skip(Math.max(0, reader.size()));
   const node = nodes.find(reader.bytes, pathAt, reader.offset);
   if (node === NONE) return 0;
   if (type === OpCode.getData) return nodes.dataLength(node);
   if (type === OpCode.getACL) return bytesOfAcl(acls.get(nodes.aclId(node))) * PARSED_BYTE_WEIGHT;
-  return nodes.numChildren(node) * CHILD_WEIGHT + nodes.childNameBytes(node);
+  return nodes.numChildren(node) * childWeight + nodes.childNameBytes(node);
 }

@@ -8,7 +8,7 @@ import { WorkMeter } from "../work-meter.ts";
 export interface Watcher {
   readonly id: number;
   process(event: WatchEvent): void;
-  /** Called when another watcher has caused `heapBytesOf` this one to grow. It must not change the table. */
+  /** Called when another watcher has caused `heapBytesOf` this one to grow, in the middle of a request. */
   onCharged?(): void;
 }
 
