@@ -135,18 +135,23 @@ test("pipelined reads share one wait", async () => {
   const [client] = (await connect(1, undefined, 3000)) as [RawClient];
   await fillMemory();
   client.sendBatch(...times(20, () => getData("/large")));
+  client.send(setData("/small", ""));
   await bed.clock.run(1400);
-  assert.equal(client.replies.length, 20);
+  assert.equal(client.replies.length, 21);
   client.send(getData("/large"));
   await bed.clock.run(500);
-  assert.equal(client.replies.length, 20, "a later read has its own wait");
+  assert.equal(client.replies.length, 21, "a later read has its own wait");
   await bed.stop();
 });
 
-test("one unread reply delays no read, even if watches have nearly filled the budget", async () => {
+test("one address's unread reply delays no other, even if watches have nearly filled the budget", async () => {
   const { bed, connect } = await startServer();
   const { budget } = bed.running.status();
-  const [watcher, holder, client] = (await connect(3)) as [RawClient, RawClient, RawClient];
+  const [watcher, holder, client] = (await connect(3, (index) => `10.0.4.${index}`)) as [
+    RawClient,
+    RawClient,
+    RawClient,
+  ];
   for (let i = 0; budget.limitBytes - budget.usedBytes > 1_500_000; i++)
     await watcher.call(exists(`/${i}${"w".repeat(100_000)}`, true));
   holder.connection.pause();

@@ -26,11 +26,11 @@ export class UnsentOutput {
   }
 
   /**
-   * Whether unsent output takes more than the budget has left. With little such output, waiting would free almost nothing, so
-   * memory is then not short even if the budget is full.
+   * Whether unsent output takes more than the budget has left. Without such output, waiting would free nothing, so memory is
+   * then not short even if the budget is full.
    */
   get isShort(): boolean {
-    return this.#bytes >= LARGE_SHARE_BYTES && this.#bytes > this.#budget.limitBytes - this.#budget.usedBytes;
+    return this.#bytes > 0 && this.#bytes > this.#budget.limitBytes - this.#budget.usedBytes;
   }
 
   /** @param bytes the memory that the connection's output takes; 0 if that is small */
@@ -40,10 +40,11 @@ export class UnsentOutput {
     else this.#holders.set(holder, bytes);
   }
 
-  /** Whether another address would still have twice as much unsent output, if this one got a reply of that size. */
+  /** Whether one other address has all the unsent output, or would still have twice as much if this one got such a reply. */
   isSmallShare(owner: string, replyBytes: number): boolean {
     const byOwner = new Map<string, number>();
     for (const [holder, bytes] of this.#holders) byOwner.set(holder.owner, (byOwner.get(holder.owner) ?? 0) + bytes);
+    if (byOwner.size === 1 && !byOwner.has(owner)) return true;
     const ownBytes = (byOwner.get(owner) ?? 0) + replyBytes;
     return [...byOwner.values()].some((bytes) => bytes >= Math.max(2 * ownBytes, LARGE_SHARE_BYTES));
   }

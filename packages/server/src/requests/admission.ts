@@ -157,8 +157,6 @@ export class Admission {
     const isQueued = connection.awaitsResumption || receiveBuffer.syncs > 0;
     const replyBytes = isShort || isQueued ? this.#largeReplyBytes(connection, request.type, body) : 0;
     if (isShort && replyBytes > 0 && this.#waitForMemory(connection, replyBytes)) return true;
-    // Pipelined reads share one wait. Otherwise they could keep the session of a dead client alive for long.
-    if (receiveBuffer.memoryWaitEndMs !== 0 && receiveBuffer.frames.pending === 0) receiveBuffer.memoryWaitEndMs = 0;
     request.replyBytes = isQueued ? replyBytes : 0;
     return false;
   }
@@ -250,13 +248,16 @@ export class Admission {
    */
   admit(connection: ClientConnection, request: PendingRequest): void {
     if (request.size > this.#largeThresholdBytes) this.#admitLarge(request.size);
+    const { receiveBuffer } = connection;
+    // Pipelined reads share one wait for memory. Otherwise they could keep the session of a dead client alive for long.
+    if (receiveBuffer.memoryWaitEndMs !== 0 && receiveBuffer.frames.pending === 0) receiveBuffer.memoryWaitEndMs = 0;
     this.#inProcess++;
     this.#heavyBytes += request.heavyBytes;
     if (this.#reserved.size > 0) this.#endReservation(connection);
-    connection.receiveBuffer.load.memoryBytes += request.size + REQUEST_BYTES;
-    connection.receiveBuffer.load.replyBytes += request.replyBytes;
+    receiveBuffer.load.memoryBytes += request.size + REQUEST_BYTES;
+    receiveBuffer.load.replyBytes += request.replyBytes;
     if (request.xid > 0) {
-      connection.receiveBuffer.outstanding++;
+      receiveBuffer.outstanding++;
       this.outstanding++;
     }
   }
@@ -403,7 +404,6 @@ export class Admission {
     this.#queue.delete(connection);
     this.#ready.delete(connection);
     connection.receiveBuffer.load.clear();
-    connection.receiveBuffer.memoryWaitEndMs = 0;
     this.#heavyQueue.delete(connection);
     this.#endReservation(connection);
     this.#authThrottle.forget(connection);

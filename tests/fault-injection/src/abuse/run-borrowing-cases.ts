@@ -25,6 +25,8 @@ const VALUES = [...times(10, () => new Uint8Array(100_000)), ...times(250, () =>
 const BATCH_BYTES = 2_000_000;
 /** The share of a server's memory budget that its clients take. */
 const USED_SHARE = 0.75;
+/** The default of `bufferMemoryLimit`. */
+const FLOOR_SHARE = 0.15;
 const secureContext = createSecureContext(certificates("bob"));
 
 /** Each connects a few clients. TLS makes many small allocations, and a partial frame makes one that is large. */
@@ -47,10 +49,11 @@ const BORROWERS: Readonly<Record<string, (attacker: Attacker) => Promise<unknown
 const PARTIAL = frame(watchAll(["/".repeat(1_000_000)])).subarray(0, -1);
 
 const CASES: Readonly<Record<string, (run: CaseRun) => Promise<void>>> = {
-  async "borrow and leave beside a tree of a fifth of the limit"(run) {
-    await run.growTree(1 / 5);
+  async "borrow and leave beside a tree of half its limit"(run) {
+    const treeBytes = (await run.borrowableBytes(run.ensemble.target)) / 2;
+    await run.growTree(treeBytes);
     (await run.borrow(run.ensemble.target)).endRound();
-    await run.growTree(1 / 50);
+    await run.growTree(treeBytes / 4);
   },
   async "hold a follower's memory while the tree grows to its limit"(run) {
     await run.borrow(run.ensemble.followerTarget);
@@ -149,7 +152,8 @@ class CaseRun {
     );
     this.#attacker = attacker;
     const limitBytes = await this.#metric(target, "memory_budget_limit_bytes");
-    if (limitBytes < 0.2 * this.#options.limitBytes) throw new Error("the memory budget has borrowed too little");
+    if (USED_SHARE * limitBytes < FLOOR_SHARE * this.#options.limitBytes)
+      throw new Error("the memory budget has borrowed too little");
     while ((await this.#metric(target, "memory_budget_clients_bytes")) < USED_SHARE * limitBytes) {
       await Promise.all(this.#connect(attacker));
       if ((await this.#metric(target, "memory_budget_clients_shed_count")) > 0)
@@ -158,9 +162,12 @@ class CaseRun {
     return attacker;
   }
 
-  /** Adds this share of the memory limit to the tree. */
-  async growTree(share: number): Promise<void> {
-    for (let bytes = 0; bytes < share * this.#options.limitBytes; bytes += BATCH_BYTES) {
+  async borrowableBytes(target: Target): Promise<number> {
+    return (await this.#metric(target, "memory_budget_limit_bytes")) - FLOOR_SHARE * this.#options.limitBytes;
+  }
+
+  async growTree(addedBytes: number): Promise<void> {
+    for (let bytes = 0; bytes < addedBytes; bytes += BATCH_BYTES) {
       if (!(await this.#addNodes())) throw new Error(`a write was refused after ${megabytes(bytes)}`);
     }
   }
