@@ -20,7 +20,7 @@ const MIN_SHEDDABLE_SHARE = 1 / 4;
 const ESTABLISHED_WEIGHT = 1 / 4;
 
 /**
- * The weight of output that waits for an I/O thread or for its encryption. Otherwise the kernel would already have taken it,
+ * The weight of output that waits for a flush, an I/O thread or its encryption. Otherwise the kernel would already have taken it,
  * so it says little about the client. It is not 0, so that a flood of such output is still traced to its owner.
  */
 const IN_TRANSIT_WEIGHT = 1 / 32;

@@ -287,3 +287,17 @@ test("a connection whose watch exhausts the budget by adding to another's charge
   assert.deepEqual([first.isClosed, second.isClosed, bed.logged("error")], [false, true, []]);
   await bed.stop();
 });
+
+test("a client is not shed for a reply that the server has not sent yet, among smaller connections of its address", async () => {
+  const bed = await TestBed.start({ ...SMALL_BUDGET, maxClientCnxns: 0 });
+  const { budget } = bed.running.status();
+  const client = await bed.client();
+  await client.call(create("/big", { data: new Uint8Array(1_000_000) }));
+  while (budget.limitBytes - budget.usedBytes > 600_000) {
+    (await bed.client()).sendBytes(partialFrame().subarray(0, 200_000));
+    await bed.settle();
+  }
+  assert.equal(await client.outcome(getData("/big")), "OK");
+  assert.ok(budget.shedCountOf("clients") > 0);
+  await bed.stop();
+});

@@ -119,8 +119,11 @@ export class ConnectionMemory implements MemoryConsumer, OutputHolder {
 
   inTransitBytes(): number {
     const { socket, sendBuffer } = this.#connection;
-    if (socket.isOutputInTransit !== true) return 0;
-    return this.#withTlsCopies(sendBuffer.socketBytes) + socket.bufferedBytes;
+    // A new reply waits for the end of the turn, so its client has had no chance to read it.
+    const { out } = sendBuffer;
+    const unflushedBytes = out.length > 0 && out.bytes.length <= WORKING_BYTES ? out.bytes.length : 0;
+    if (socket.isOutputInTransit !== true) return unflushedBytes;
+    return unflushedBytes + this.#withTlsCopies(sendBuffer.socketBytes) + socket.bufferedBytes;
   }
 
   #withTlsCopies(socketBytes: number): number {
