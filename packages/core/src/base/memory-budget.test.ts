@@ -10,6 +10,7 @@ interface Holder {
   isProgressing?: boolean;
   isEstablished?: boolean;
   inTransitBytes?: number;
+  newBytes?: number;
   isFixed?: boolean;
 }
 
@@ -73,6 +74,15 @@ const CASES: [title: string, holders: Holder[], shed: number[]][] = [
     [0],
   ],
   ["a small consumer before one whose output is in transit", [{ bytes: 90, inTransitBytes: 88 }, { bytes: 20 }], [1]],
+  [
+    "an owner's small consumer before one whose output is new",
+    [
+      { bytes: 90, newBytes: 88, owner: "a" },
+      { bytes: 20, owner: "a" },
+    ],
+    [1],
+  ],
+  ["an owner whose output is new before a smaller one", [{ bytes: 90, newBytes: 88 }, { bytes: 20 }], [0]],
   ["output in transit if little else is held", [{ bytes: 100, inTransitBytes: 100 }, { bytes: 2 }], [0]],
   ["an established consumer that is far larger", [{ bytes: 90, isEstablished: true }, { bytes: 20 }], [0]],
   ["an unprotected consumer first", [{ bytes: 70, protectedBytes: 70 }, { bytes: 40 }], [1]],
@@ -105,6 +115,7 @@ for (const [title, holders, expected] of CASES) {
         protectedBytes,
         isProgressing: () => holder.isProgressing === true,
         inTransitBytes: () => holder.inTransitBytes ?? 0,
+        newBytes: () => holder.newBytes ?? 0,
         isEstablished: () => holder.isEstablished === true,
       } as const;
       const isOpen = budget.open(isFixed ? consumer : { ...consumer, shed: () => shed.push(i) }).charge(bytes);
@@ -147,7 +158,7 @@ for (const owners of [1, 100, 10_000]) {
     budget.resize(1_000_000, 2_000_000);
     assert.deepEqual([budget.shedCountOf("clients"), budget.floorBytes], [7000, 1_000_000]);
     assert.ok(Math.max(...remaining) - Math.min(...remaining) <= 1);
-    assert.ok(visits < 20 * 10_000, `${visits} visits`);
+    assert.ok(visits < 40 * 10_000, `${visits} visits`);
   });
 }
 

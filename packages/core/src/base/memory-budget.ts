@@ -20,7 +20,7 @@ const MIN_SHEDDABLE_SHARE = 1 / 4;
 const ESTABLISHED_WEIGHT = 1 / 4;
 
 /**
- * The weight of output that waits for a flush, an I/O thread or its encryption. Otherwise the kernel would already have taken it,
+ * The weight of output that waits for an I/O thread or for its encryption. Otherwise the kernel would already have taken it,
  * so it says little about the client. It is not 0, so that a flood of such output is still traced to its owner.
  */
 const IN_TRANSIT_WEIGHT = 1 / 32;
@@ -58,6 +58,11 @@ export interface MemoryConsumer {
    * the limit, but hardly when choosing what to shed. Default 0.
    */
   inTransitBytes?(): number;
+  /**
+   * The part of the consumer's bytes that the remote party has had no chance to take yet. It counts fully when choosing an
+   * owner, but not when choosing among that owner's consumers. Default 0.
+   */
+  newBytes?(): number;
   /**
    * Drops the consumer's buffers, usually by closing the connection. The account is already closed. This is called from
    * inside `charge` or `set` of any account, so it must defer work that is not re-entrant. A consumer without this
@@ -288,8 +293,11 @@ function chooseVictims(accounts: Iterable<BudgetAccount>): BudgetAccount[] {
 /** Orders the candidates of one owner. */
 function inSheddingOrder(candidates: Candidate[]): Candidate[] {
   if (candidates.length === 1) return candidates;
-  candidates.sort((a, b) => b.weight - a.weight);
-  return [...new Set([...preferredOf(candidates), ...candidates])];
+  const sorted = candidates
+    .map((candidate) => ({ candidate, weight: weightOf(candidate.account, candidate.account.consumer.newBytes?.()) }))
+    .sort((a, b) => b.weight - a.weight)
+    .map(({ candidate }) => candidate);
+  return [...new Set([...preferredOf(sorted), ...sorted])];
 }
 
 /** Returns those of an owner's candidates that go before its larger ones. */
@@ -307,7 +315,8 @@ function preferredOf(candidates: readonly Candidate[]): Candidate[] {
   return 2 * totalWeightOf(recent) > totalWeightOf(candidates) ? recent : [];
 }
 
-function weightOf({ consumer, bytes }: BudgetAccount): number {
+function weightOf({ consumer, bytes: allBytes }: BudgetAccount, ignoredBytes = 0): number {
+  const bytes = Math.max(0, allBytes - ignoredBytes);
   const inTransitBytes = Math.min(bytes, consumer.inTransitBytes?.() ?? 0);
   const weight = bytes - inTransitBytes + IN_TRANSIT_WEIGHT * inTransitBytes;
   return consumer.isEstablished?.() === true ? ESTABLISHED_WEIGHT * weight : weight;

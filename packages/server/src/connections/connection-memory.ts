@@ -119,11 +119,16 @@ export class ConnectionMemory implements MemoryConsumer, OutputHolder {
 
   inTransitBytes(): number {
     const { socket, sendBuffer } = this.#connection;
-    // A new reply waits for the end of the turn, so its client has had no chance to read it.
-    const { out } = sendBuffer;
-    const unflushedBytes = out.length > 0 && out.bytes.length <= WORKING_BYTES ? out.bytes.length : 0;
-    if (socket.isOutputInTransit !== true) return unflushedBytes;
-    return unflushedBytes + this.#withTlsCopies(sendBuffer.socketBytes) + socket.bufferedBytes;
+    if (socket.isOutputInTransit !== true) return 0;
+    return this.#withTlsCopies(sendBuffer.socketBytes) + socket.bufferedBytes;
+  }
+
+  /** A new reply waits for the end of the turn, so its client has had no chance to read it. */
+  newBytes(): number {
+    const { socket, sendBuffer } = this.#connection;
+    return sendBuffer.out.length > 0 && socket.bufferedBytes === 0
+      ? Math.min(sendBuffer.out.bytes.length, WORKING_BYTES)
+      : 0;
   }
 
   #withTlsCopies(socketBytes: number): number {

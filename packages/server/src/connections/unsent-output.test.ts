@@ -144,22 +144,25 @@ test("pipelined reads share one wait", async () => {
   await bed.stop();
 });
 
-test("one address's unread reply delays no other, even if watches have nearly filled the budget", async () => {
+test("one address's unread reply delays no other for long, even if watches have nearly filled the budget", async () => {
   const { bed, connect } = await startServer();
   const { budget } = bed.running.status();
-  const [watcher, holder, client] = (await connect(3, (index) => `10.0.4.${index}`)) as [
-    RawClient,
-    RawClient,
-    RawClient,
-  ];
-  for (let i = 0; budget.limitBytes - budget.usedBytes > 1_500_000; i++)
-    await watcher.call(exists(`/${i}${"w".repeat(100_000)}`, true));
-  holder.connection.pause();
+  const clients = await connect(4, (index) => `10.0.4.${index}`);
+  const [watcher, holder, slow, client] = clients as [RawClient, RawClient, RawClient, RawClient];
+  await watcher.call(create("/medium", { data: new Uint8Array(100_000) }));
+  for (const { connection } of [holder, slow]) connection.pause();
   holder.send(getData("/large"));
-  await bed.settle();
-  client.send(getData("/large"));
-  await bed.settle();
-  assert.equal(client.replies.length, 1);
+  for (let i = 0; budget.limitBytes - budget.usedBytes > 800_000; i++)
+    await watcher.call(exists(`/${i}${"w".repeat(100_000)}`, true));
+  for (const reader of [slow, client]) {
+    reader.send(getData("/medium"));
+    await bed.settle();
+  }
+  assert.equal(client.replies.length, 0, "two addresses have unsent output");
+  slow.connection.resume();
+  await bed.clock.run(250);
+  assert.deepEqual([slow.replies.length, client.replies.length], [1, 1]);
+  assert.equal(bed.server.listener.unsentOutput.isShort, true);
   await bed.stop();
 });
 

@@ -40,13 +40,18 @@ export class UnsentOutput {
     else this.#holders.set(holder, bytes);
   }
 
-  /** Whether one other address has all the unsent output, or would still have twice as much if this one got such a reply. */
-  isSmallShare(owner: string, replyBytes: number): boolean {
+  /**
+   * Returns a test of whether an address has so small a share of the current output that its read need not wait: one other
+   * address has all of it, or would still have twice as much after that reply.
+   */
+  smallShareTest(): (owner: string, replyBytes: number) => boolean {
     const byOwner = new Map<string, number>();
     for (const [holder, bytes] of this.#holders) byOwner.set(holder.owner, (byOwner.get(holder.owner) ?? 0) + bytes);
-    if (byOwner.size === 1 && !byOwner.has(owner)) return true;
-    const ownBytes = (byOwner.get(owner) ?? 0) + replyBytes;
-    return [...byOwner.values()].some((bytes) => bytes >= Math.max(2 * ownBytes, LARGE_SHARE_BYTES));
+    const mostBytes = [...byOwner.values()].reduce((most, bytes) => Math.max(most, bytes), 0);
+    return (owner, replyBytes) => {
+      if (byOwner.size === 1 && !byOwner.has(owner)) return true;
+      return mostBytes >= Math.max(2 * ((byOwner.get(owner) ?? 0) + replyBytes), LARGE_SHARE_BYTES);
+    };
   }
 
   /** Call this at this interval while a read waits for memory. A stall of the server then counts as one interval. */

@@ -176,7 +176,9 @@ export class Admission {
     const { receiveBuffer, session, socket, memory } = connection;
     const { clock, stats, unsentOutput } = this.#host;
     // A session of the gateway serves many callers, and the gateway limits their responses itself.
-    if (socket.isInProcess === true || unsentOutput.isSmallShare(memory.owner, replyBytes)) return false;
+    if (socket.isInProcess === true) return false;
+    const isSmallShare = unsentOutput.smallShareTest();
+    if (isSmallShare(memory.owner, replyBytes)) return false;
     const nowMs = clock.monotonicMs();
     receiveBuffer.memoryWaitEndMs ||= Math.ceil(nowMs + MEMORY_WAIT_SHARE * (session?.timeoutMs ?? 0));
     if (nowMs >= receiveBuffer.memoryWaitEndMs) return false;
@@ -196,13 +198,16 @@ export class Admission {
 
   /** No drain event reports that a wait has lasted too long, or that a closed connection has freed memory. */
   #checkMemory(): void {
-    const { unsentOutput, clock } = this.#host;
+    const { unsentOutput, clock, limits } = this.#host;
     this.#isMemoryCheckDue = false;
     if (this.#waitingForMemory.size === 0) return;
     unsentOutput.shedStalled(MEMORY_CHECK_INTERVAL_MS);
     const nowMs = clock.monotonicMs();
+    const isSmallShare = unsentOutput.smallShareTest();
     for (const connection of this.#waitingForMemory) {
-      if (unsentOutput.isShort && nowMs < connection.receiveBuffer.memoryWaitEndMs) continue;
+      const { receiveBuffer, memory } = connection;
+      const mayWait = unsentOutput.isShort && nowMs < receiveBuffer.memoryWaitEndMs;
+      if (mayWait && !isSmallShare(memory.owner, limits.maxBufferBytes)) continue;
       this.#waitingForMemory.delete(connection);
       this.wake(connection);
     }
