@@ -162,6 +162,21 @@ for (const owners of [1, 100, 10_000]) {
   });
 }
 
+test("one scan does not shed an owner's tiny stalled consumer once its large stalled ones are gone", () => {
+  const budget = new MemoryBudget();
+  const shed: string[] = [];
+  const open = (name: string, bytes: number, owner: string, isProgressing = true) =>
+    budget
+      .open({ kind: "clients", owner, isProgressing: () => isProgressing, shed: () => shed.push(name) })
+      .charge(bytes);
+  open("stalled", 400, "a", false);
+  open("tiny", 1, "a", false);
+  open("progressing", 1000, "a");
+  for (let i = 0; i < 100; i++) open("other", 500, `${i}`);
+  budget.resize(budget.usedBytes - 1000);
+  assert.deepEqual(shed, ["stalled", "progressing"]);
+});
+
 test("releasing more than was charged breaks an invariant", () => {
   assert.throws(() => new MemoryBudget().open({ kind: "admin" }).release(1), /released more/);
 });

@@ -297,22 +297,39 @@ function inSheddingOrder(candidates: Candidate[]): Candidate[] {
     .map((candidate) => ({ candidate, weight: weightOf(candidate.account, candidate.account.consumer.newBytes?.()) }))
     .sort((a, b) => b.weight - a.weight)
     .map(({ candidate }) => candidate);
-  return [...new Set([...preferredOf(sorted), ...sorted])];
-}
-
-/** Returns those of an owner's candidates that go before its larger ones. */
-function preferredOf(candidates: readonly Candidate[]): Candidate[] {
-  const bytesOf = (some: readonly Candidate[]) => sumOf(some.map(({ account }) => account));
-  const stalled = candidates.filter(({ account }) => account.consumer.isProgressing?.() !== true);
   // A few idle connections must not be closed in place of a busy one that holds nearly everything.
-  if (4 * bytesOf(stalled) >= bytesOf(candidates)) return stalled;
+  const isStalled = ({ account }: Candidate) => account.consumer.isProgressing?.() !== true;
+  const stalled = takeWhileSignificant(sorted, {
+    isPreferred: isStalled,
+    sizeOf: ({ account }) => account.bytes,
+    share: 1 / 4,
+  });
+  const others = sorted.filter((candidate) => !stalled.has(candidate));
   // New connections must not get a long-lived client of the same address closed for one large reply. Tiny ones do not
   // count, because hundreds would have to be closed in its place.
-  const leastBytes = candidates.reduce((most, { account }) => Math.max(most, account.bytes), 0) / 16;
-  const recent = candidates.filter(
-    ({ account: { consumer, bytes } }) => consumer.isEstablished?.() !== true && bytes >= leastBytes,
-  );
-  return 2 * totalWeightOf(recent) > totalWeightOf(candidates) ? recent : [];
+  const leastBytes = others.reduce((most, { account }) => Math.max(most, account.bytes), 0) / 16;
+  const isRecent = ({ account }: Candidate) =>
+    account.consumer.isEstablished?.() !== true && account.bytes >= leastBytes;
+  const recent = takeWhileSignificant(others, { isPreferred: isRecent, sizeOf: ({ weight }) => weight, share: 1 / 2 });
+  return [...new Set([...stalled, ...recent, ...others])];
+}
+
+/** Takes the preferred candidates in order, for as long as those that are left have this share of all that are left. */
+function takeWhileSignificant(
+  candidates: readonly Candidate[],
+  rule: { isPreferred(candidate: Candidate): boolean; sizeOf(candidate: Candidate): number; share: number },
+): Set<Candidate> {
+  const totalOf = (some: readonly Candidate[]) => some.reduce((sum, candidate) => sum + rule.sizeOf(candidate), 0);
+  const preferred = candidates.filter(rule.isPreferred);
+  const [preferredSize, totalSize] = [totalOf(preferred), totalOf(candidates)];
+  const taken = new Set<Candidate>();
+  let takenSize = 0;
+  for (const candidate of preferred) {
+    if (preferredSize - takenSize < rule.share * (totalSize - takenSize)) break;
+    taken.add(candidate);
+    takenSize += rule.sizeOf(candidate);
+  }
+  return taken;
 }
 
 function weightOf({ consumer, bytes: allBytes }: BudgetAccount, ignoredBytes = 0): number {
