@@ -75,12 +75,20 @@ const CASES: [title: string, holders: Holder[], shed: number[]][] = [
   ],
   ["a small consumer before one whose output is in transit", [{ bytes: 90, inTransitBytes: 88 }, { bytes: 20 }], [1]],
   [
-    "an owner's small consumer before one whose output is new",
+    "an owner's small consumer before its established one whose output is new",
+    [
+      { bytes: 90, newBytes: 88, owner: "a", isEstablished: true },
+      { bytes: 20, owner: "a", isEstablished: true },
+    ],
+    [1],
+  ],
+  [
+    "an owner's new consumer whose output is new before its small one",
     [
       { bytes: 90, newBytes: 88, owner: "a" },
       { bytes: 20, owner: "a" },
     ],
-    [1],
+    [0],
   ],
   ["an owner whose output is new before a smaller one", [{ bytes: 90, newBytes: 88 }, { bytes: 20 }], [0]],
   ["output in transit if little else is held", [{ bytes: 100, inTransitBytes: 100 }, { bytes: 2 }], [0]],

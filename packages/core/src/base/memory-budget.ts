@@ -60,7 +60,7 @@ export interface MemoryConsumer {
   inTransitBytes?(): number;
   /**
    * The part of the consumer's bytes that the remote party has had no chance to take yet. It counts fully when choosing an
-   * owner, but not when choosing among that owner's consumers. Default 0.
+   * owner, but hardly when choosing among that owner's established consumers. Default 0.
    */
   newBytes?(): number;
   /**
@@ -294,7 +294,7 @@ function chooseVictims(accounts: Iterable<BudgetAccount>): BudgetAccount[] {
 function inSheddingOrder(candidates: Candidate[]): Candidate[] {
   if (candidates.length === 1) return candidates;
   const sorted = candidates
-    .map((candidate) => ({ candidate, weight: weightOf(candidate.account, candidate.account.consumer.newBytes?.()) }))
+    .map((candidate) => ({ candidate, weight: weightWithinOwner(candidate) }))
     .sort((a, b) => b.weight - a.weight)
     .map(({ candidate }) => candidate);
   // A few idle connections must not be closed in place of a busy one that holds nearly everything.
@@ -312,6 +312,12 @@ function inSheddingOrder(candidates: Candidate[]): Candidate[] {
     account.consumer.isEstablished?.() !== true && account.bytes >= leastBytes;
   const recent = takeWhileSignificant(others, { isPreferred: isRecent, sizeOf: ({ weight }) => weight, share: 1 / 2 });
   return [...new Set([...stalled, ...recent, ...others])];
+}
+
+/** The new output of a new consumer counts fully, because an attacker's connections all fill up within one turn. */
+function weightWithinOwner({ account, weight }: Candidate): number {
+  const { consumer } = account;
+  return consumer.isEstablished?.() === true ? Math.max(weight / 16, weightOf(account, consumer.newBytes?.())) : weight;
 }
 
 /** Takes the preferred candidates in order, for as long as those that are left have this share of all that are left. */

@@ -288,15 +288,14 @@ test("a connection whose watch exhausts the budget by adding to another's charge
   await bed.stop();
 });
 
-test("a client is not shed for a reply that the server has not sent yet, among smaller connections of its address", async () => {
-  const bed = await TestBed.start({ ...SMALL_BUDGET, maxClientCnxns: 0 });
+test("an established client is not shed for a reply that has not been sent yet, among smaller ones of its address", async () => {
+  const bed = await TestBed.start({ ...SMALL_BUDGET, maxClientCnxns: 0, maxSessionTimeout: 60_000 });
   const { budget } = bed.running.status();
-  const client = await bed.client();
+  const client = await bed.client({ timeOut: 60_000 });
   await client.call(create("/big", { data: new Uint8Array(1_000_000) }));
-  while (budget.limitBytes - budget.usedBytes > 600_000) {
-    (await bed.client()).sendBytes(partialFrame().subarray(0, 200_000));
-    await bed.settle();
-  }
+  for (let i = 0; budget.limitBytes - budget.usedBytes > 600_000; i++)
+    await (await bed.client({ timeOut: 60_000 })).call(exists(`${LONG_PATH}${i}`, true));
+  await bed.clock.run(10_000);
   assert.equal(await client.outcome(getData("/big")), "OK");
   assert.ok(budget.shedCountOf("clients") > 0);
   await bed.stop();
