@@ -12,6 +12,8 @@ const SUBJECT_ALT_NAME = "551d11";
 const NAME_CONSTRAINTS = "551d1e";
 const DISTRIBUTION_POINTS = "551d1f";
 
+/** A certificate of 200 bytes can have a signature that takes milliseconds to verify. By default, Java accepts at most 10. */
+const MAX_CERTIFICATES = 16;
 /** The size of a chain's names times the size of its name constraints. At this limit, comparing them takes under 0.1 s. */
 const MAX_CONSTRAINT_PRODUCT = (4 << 10) ** 2;
 /** The total size of the issuer names that OpenSSL copies for relative distribution points, and keeps during the handshake. */
@@ -32,6 +34,9 @@ interface Value {
 
 /** Returns the reason why OpenSSL must not get these DER certificates, or null. */
 export function chainCostProblem(chain: readonly Buffer[]): string | null {
+  if (chain.length > MAX_CERTIFICATES) {
+    return `its chain has ${chain.length} certificates, but at most ${MAX_CERTIFICATES} are allowed: send only its own certificate and the CAs that lead to it`;
+  }
   // Decoding a point on a self-made curve can take 0.1 s. RFC 5480 forbids such keys, and Java rejects them too.
   if (chain.some((certificate) => certificate.includes(FIELD_TYPE))) {
     return "a certificate in its chain has explicit curve parameters: reissue it for a key on a named curve";

@@ -34,14 +34,15 @@ interface ChainOptions {
   readonly leaf?: IssueOptions;
   readonly ca?: IssueOptions;
   /** Another certificate, which is not on the path. */
-  readonly unrelated?: IssueOptions & { readonly subject?: string };
+  readonly unrelated?: IssueOptions & { readonly subject?: string; readonly copies?: number };
 }
 
 /** Connects with a chain of a trusted CA. Returns "hello", or the reason for the refusal. */
 async function present(t: TestContext, chain: ChainOptions, client: object, settings: Settings = {}): Promise<string> {
   const root = issue("root", { isCa: true });
   const ca = issue("the intermediate CA", { issuer: root, isCa: true, ...chain.ca });
-  const others = chain.unrelated ? [ca, issue(chain.unrelated.subject ?? "unrelated", chain.unrelated)] : [ca];
+  const { subject = "unrelated", copies = 1 } = chain.unrelated ?? { copies: 0 };
+  const others = [ca, ...Array.from({ length: copies }, () => issue(subject, chain.unrelated))];
   const pem = pemOf([issue("client", { issuer: ca, ...chain.leaf })], others);
   const trustStore = join(createTempDirectory(), "ca.pem");
   writeFileSync(trustStore, pemOf([], [root]));
@@ -54,6 +55,8 @@ async function present(t: TestContext, chain: ChainOptions, client: object, sett
 const CHAINS: readonly (readonly [string, ChainOptions, RegExp])[] = [
   ["an ordinary chain", {}, /^hello$/],
   ["a version 1 certificate", { leaf: { bareVersion: 1 } }, /^hello$/],
+  ["16 certificates", { unrelated: { copies: 14 } }, /^hello$/],
+  ["17 certificates", { unrelated: { copies: 15 } }, /has 17 certificates, but at most 16 are allowed/],
   ["600 names", { leaf: { hosts: hosts(600, "example") } }, /^hello$/],
   [
     "500 name constraints and 50 names",

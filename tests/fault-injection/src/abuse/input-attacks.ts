@@ -118,9 +118,9 @@ function handshakeAttacks(): Attack[] {
   const floods = {
     "long untrusted chains": present(() => slowSignatureChain(99), 20),
     "long untrusted chains with name constraints": present(() => constrainedChain(39_000), 8),
-    // These are just below the default limit on a handshake's size.
-    "medium untrusted chains": present(() => slowSignatureChain(32), 40),
-    "medium untrusted chains in TLS 1.2": present(() => slowSignatureChain(32), 8, "TLSv1.2"),
+    // These are just within the limit on a chain's certificates, or the default limit on a handshake's size.
+    "medium untrusted chains": present(() => slowSignatureChain(15), 40),
+    "medium untrusted chains in TLS 1.2": present(() => slowSignatureChain(15), 8, "TLSv1.2"),
     "medium untrusted chains with name constraints": present(() => constrainedChain(15_000), 20),
     "medium untrusted chains with relative distribution points": present(() => distributionPointChain(15_000), 20),
     "medium untrusted chains with explicit curves": present(() => explicitCurveChain(24), 8),
