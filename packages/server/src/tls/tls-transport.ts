@@ -15,9 +15,9 @@ import { HANDSHAKE_RECORD, RecordScanner } from "./tls-records.ts";
 
 /** A handshake that is larger than this continues in the queue for large ones. Most have less than 5 KiB. */
 export const LARGE_HANDSHAKE_BYTES = 8 << 10;
-/** The smallest input buffer of a TLS socket in Node.js. */
-const HANDSHAKE_PART_BYTES = 1 << 10;
-/** The most bytes in the first step. A ClientHello with a post-quantum key has about half as many. */
+/** A TLS socket in Node.js starts with an input buffer of 1 KiB. If a part fills it, the socket adds 16 KiB and keeps them. */
+const HANDSHAKE_PART_BYTES = (1 << 10) - 1;
+/** This much of a ClientHello waits for only one turn. One with a post-quantum key has about half as many bytes. */
 const MAX_HELLO_BYTES = 4 << 10;
 /** The most records in one step after the handshake. A record costs about as much with one byte as with a thousand. */
 const RECORDS_PER_STEP = 16;
@@ -193,11 +193,7 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     const { handshakeLimit, onStart, problemOf, hasChain } = this.#options;
     if (earlierBytes >= handshakeLimit.bytes) return this.#refuse(tooLarge(handshakeLimit));
     if (earlierBytes === 0) onStart();
-    // Node.js sizes its buffer for the first part.
-    const length =
-      earlierBytes === 0
-        ? Math.min(bytes.length, MAX_HELLO_BYTES)
-        : bytes.length % HANDSHAKE_PART_BYTES || HANDSHAKE_PART_BYTES;
+    const length = bytes.length % HANDSHAKE_PART_BYTES || HANDSHAKE_PART_BYTES;
     const part = bytes.subarray(0, length);
     const problem = problemOf(part);
     if (problem !== null) return this.#refuse(problem);
@@ -209,7 +205,8 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     if (hasChain() && length === bytes.length) this.#reportDecoded();
     void Promise.resolve().then(() => {
       this.#awaitsMicrotasks = false;
-      this.#input.wake(hasChain() && this.#secured === null);
+      const isInHello = !this.#hasAnswered && this.#handshakeBytes < MAX_HELLO_BYTES;
+      this.#input.wake(isInHello || (hasChain() && this.#secured === null));
     });
     return length;
   }
