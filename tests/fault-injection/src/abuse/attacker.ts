@@ -73,6 +73,11 @@ export class Attacker {
     return this.send(this.target.port, connectFrame(0n), ...chunks);
   }
 
+  /** Closes the connections for which `isChosen` returns true. */
+  closeSome(isChosen: () => boolean): void {
+    for (const socket of this.#sockets) if (isChosen()) socket.destroy();
+  }
+
   endRound(): void {
     for (const socket of this.#sockets.splice(0)) socket.destroy();
   }

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls, createSecureContext } from "node:tls";
 import { ErrorCode } from "@vivarium/core/protocol";
+import { SeededRandom } from "@vivarium/core/runtime";
 import { create, watchAll } from "@vivarium/test-support";
 import { CheckingClient } from "@vivarium/test-support/processes";
 import { certificates } from "../fuzz/certificates.ts";
@@ -27,6 +28,8 @@ const BATCH_BYTES = 2_000_000;
 const USED_SHARE = 0.75;
 /** The default of `bufferMemoryLimit`. */
 const FLOOR_SHARE = 0.15;
+/** How often half of the clients are replaced. */
+const CHURN_ROUNDS = 4;
 const secureContext = createSecureContext(certificates("bob"));
 
 /** Each connects a few clients. TLS makes many small allocations, and a partial frame makes one that is large. */
@@ -57,6 +60,10 @@ const CASES: Readonly<Record<string, (run: CaseRun) => Promise<void>>> = {
   },
   async "hold a follower's memory while the tree grows to its limit"(run) {
     await run.borrow(run.ensemble.followerTarget);
+    await run.fillTree();
+  },
+  async "replace each other on a follower, and then the tree grows to its limit"(run) {
+    await run.churn(await run.borrow(run.ensemble.followerTarget));
     await run.fillTree();
   },
   async "have held the memory of a follower that takes a SNAP"(run) {
@@ -151,15 +158,32 @@ class CaseRun {
       times(30, (i) => `127.0.2.${i + 1}`),
     );
     this.#attacker = attacker;
-    const limitBytes = await this.#metric(target, "memory_budget_limit_bytes");
-    if (USED_SHARE * limitBytes < FLOOR_SHARE * this.#options.limitBytes)
+    const wantedBytes = USED_SHARE * (await this.#metric(target, "memory_budget_limit_bytes"));
+    if (wantedBytes < FLOOR_SHARE * this.#options.limitBytes)
       throw new Error("the memory budget has borrowed too little");
-    while ((await this.#metric(target, "memory_budget_clients_bytes")) < USED_SHARE * limitBytes) {
+    await this.#connectUntil(attacker, wantedBytes);
+    return attacker;
+  }
+
+  /** Replaces random clients. Those that the server disconnects later then leave only small gaps in the allocator's memory. */
+  async churn(attacker: Attacker): Promise<void> {
+    const { target } = attacker;
+    const random = new SeededRandom(1);
+    const usedBytes = await this.#metric(target, "memory_budget_clients_bytes");
+    for (let round = 0; round < CHURN_ROUNDS; round++) {
+      attacker.closeSome(() => random.int(2) === 0);
+      await this.untilMetric(target, "memory_budget_clients_bytes", (bytes) => bytes < 0.75 * usedBytes);
+      await this.#connectUntil(attacker, usedBytes);
+    }
+  }
+
+  async #connectUntil(attacker: Attacker, wantedBytes: number): Promise<void> {
+    const { target } = attacker;
+    while ((await this.#metric(target, "memory_budget_clients_bytes")) < wantedBytes) {
       await Promise.all(this.#connect(attacker));
       if ((await this.#metric(target, "memory_budget_clients_shed_count")) > 0)
-        throw new Error(`a client was disconnected when ${attacker.connections} were connected`);
+        throw new Error(`a client was disconnected when ${attacker.connections} had connected`);
     }
-    return attacker;
   }
 
   async borrowableBytes(target: Target): Promise<number> {
