@@ -11,7 +11,9 @@ import { filledPath } from "./suites/memory.ts";
 
 const STEP_DEADLINE_MS = 15_000;
 const TOTAL_DEADLINE_MS = 120_000;
-const ZNODES_PER_MULTI = 1000;
+const ZNODES_PER_STEP = 1000;
+/** Apache keeps its last 500 transactions in memory, so large ones would take much of its heap. */
+const ZNODES_PER_MULTI = 20;
 const ZNODE = { type: OpCode.create, data: fillerData(100), acl: OPEN_ACL_UNSAFE, flags: 0 };
 
 type Failure = "refused" | "disconnected" | "stalled";
@@ -79,10 +81,17 @@ export async function growTree(deployment: Deployment, member: number, bound: nu
   let session: LoadSession | undefined;
   async function add(from: number, to: number): Promise<void> {
     session ??= await deployment.open(member);
-    const creates = Array.from({ length: to - from }, (_, index) => ({ ...ZNODE, path: filledPath(from + index) }));
-    const reply = await session.call(OpCode.multi, (writer) => MultiRequest.write(writer, creates));
-    // A failed multi has an error in each result, but not always in the header of its reply.
-    if (MultiHeader.read(reply).type !== OpCode.create) throw new ServerError("multi", ErrorCode.RUNTIMEINCONSISTENCY);
+    const multis: Promise<void>[] = [];
+    for (let first = from; first < to; first += ZNODES_PER_MULTI)
+      multis.push(createZnodes(session, first, Math.min(to, first + ZNODES_PER_MULTI)));
+    await Promise.all(multis);
   }
-  return grow(deployment, { bound, step: ZNODES_PER_MULTI, add });
+  return grow(deployment, { bound, step: ZNODES_PER_STEP, add });
+}
+
+async function createZnodes(session: LoadSession, from: number, to: number): Promise<void> {
+  const creates = Array.from({ length: to - from }, (_, index) => ({ ...ZNODE, path: filledPath(from + index) }));
+  const reply = await session.call(OpCode.multi, (writer) => MultiRequest.write(writer, creates));
+  // A failed multi has an error in each result, but not always in the header of its reply.
+  if (MultiHeader.read(reply).type !== OpCode.create) throw new ServerError("multi", ErrorCode.RUNTIMEINCONSISTENCY);
 }
