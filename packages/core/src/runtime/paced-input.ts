@@ -28,6 +28,8 @@ export class PacedInput {
   readonly #address: string;
   readonly #reader: InputReader;
   #unread = NO_BYTES;
+  /** Whether `#unread` is a part of the caller's chunk, which may lie in a large buffer that all connections share. */
+  #isBorrowed = false;
   /** The queue in which this input is waiting. */
   #queue: InputQueue | null = null;
   #state: "open" | "ended" | "closed" = "open";
@@ -41,7 +43,7 @@ export class PacedInput {
 
   /** The memory that the unread input occupies. */
   get heldBytes(): number {
-    return this.#unread.buffer.byteLength;
+    return this.#isBorrowed ? 0 : this.#unread.buffer.byteLength;
   }
 
   /** Accepts a borrowed chunk. Returns false if the source must pause until `resumeSource`. */
@@ -52,11 +54,13 @@ export class PacedInput {
     let rest = chunk;
     if (earlier.length === 0) {
       this.#unread = chunk;
+      this.#isBorrowed = true;
       while (this.#unread.length > 0 && reader.readsAtOnce && reader.isReady && reader.queue.runNow(this.#readPart));
       if (this.#unread.length === 0) return true;
       [earlier, rest] = [NO_BYTES, this.#unread];
     }
     this.#unread = new Uint8Array(earlier.length + rest.length);
+    this.#isBorrowed = false;
     this.#unread.set(earlier);
     this.#unread.set(rest, earlier.length);
     this.wake();

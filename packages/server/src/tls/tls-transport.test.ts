@@ -336,6 +336,15 @@ test("a paused connection keeps one read of ciphertext, which it reports, and no
   assert.equal(connection.heldBytes, 0);
 });
 
+test("a connection does not report the shared read buffer as its own while it delivers a request", async (t) => {
+  const { client, connection } = await openConnection(await openPort(t));
+  const heldBytes = new Promise<number>((resolve) => {
+    connection.onData = () => resolve(connection.heldBytes ?? 0);
+  });
+  client.write("x");
+  assert.ok((await heldBytes) < 100, `it reports ${await heldBytes} bytes`);
+});
+
 test("the last flights of handshakes are spread over turns too", async (t) => {
   const port = await openPort(t);
   const steps = slowSteps(t, 10);
