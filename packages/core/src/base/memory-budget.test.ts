@@ -170,6 +170,17 @@ for (const owners of [1, 100, 10_000]) {
   });
 }
 
+test("consumers that keep arriving at a full budget share scans, and displace about as many as they are", () => {
+  const budget = new MemoryBudget(5_000_000);
+  let visits = 0;
+  for (let i = 0; i < 5200; i++) {
+    budget.open({ kind: "clients", isEstablished: () => visits++ < 0, shed: () => {} }).charge(1000);
+    assert.ok(budget.usedBytes <= budget.limitBytes);
+  }
+  assert.ok(budget.shedCountOf("clients") < 225, `${budget.shedCountOf("clients")} were shed`);
+  assert.ok(visits < 15 * 5000, `${visits} visits`);
+});
+
 test("one scan does not shed an owner's tiny stalled consumer once its large stalled ones are gone", () => {
   const budget = new MemoryBudget();
   const shed: string[] = [];

@@ -28,6 +28,9 @@ const IN_TRANSIT_WEIGHT = 1 / 32;
 /** One scan of the accounts selects consumers that hold this share of the candidates' bytes. */
 const SCAN_SHARE = 1 / 16;
 
+/** A charge that exceeds the limit also frees this share of it. Otherwise each further connection would cause a scan. */
+const MARGIN_SHARE = 1 / 256;
+
 const EXHAUSTED = "the memory budget is exhausted; disconnected its largest consumer";
 
 /** Something whose buffers a client or a peer can grow: a connection, an event stream, a learner's queue. */
@@ -140,7 +143,7 @@ export class MemoryBudget {
   resize(floorBytes: number, borrowedBytes = 0): void {
     this.#floorBytes = floorBytes;
     this.#limitBytes = floorBytes + borrowedBytes;
-    this.#enforce();
+    this.#shedDownTo(this.#limitBytes);
   }
 
   get usedBytes(): number {
@@ -169,27 +172,27 @@ export class MemoryBudget {
     return account;
   }
 
-  get #mustShed(): boolean {
+  #exceeds(bytes: number): boolean {
     const { usedBytes, sheddableBytes } = this.#ledger;
-    return usedBytes > this.#limitBytes && sheddableBytes > MIN_SHEDDABLE_SHARE * this.#floorBytes;
+    return usedBytes > bytes && sheddableBytes > MIN_SHEDDABLE_SHARE * this.#floorBytes;
   }
 
   #onGrowth(bytes: number): void {
-    this.#enforce();
+    if (this.#exceeds(this.#limitBytes)) this.#shedDownTo(Math.ceil((1 - MARGIN_SHARE) * this.#limitBytes));
     this.#turnoverBytes += bytes;
     if (this.#turnoverBytes < TURNOVER_BYTES) return;
     this.#turnoverBytes = 0;
     this.onTurnover();
   }
 
-  #enforce(): void {
-    if (!this.#mustShed || this.#isShedding) return;
+  #shedDownTo(bytes: number): void {
+    if (this.#isShedding) return;
     this.#isShedding = true;
     try {
-      while (this.#mustShed) {
+      while (this.#exceeds(bytes)) {
         const victims = chooseVictims(this.#ledger.accounts);
         if (victims.length === 0) return;
-        for (const victim of victims) if (this.#mustShed) victim.shed(EXHAUSTED);
+        for (const victim of victims) if (this.#exceeds(bytes)) victim.shed(EXHAUSTED);
       }
     } finally {
       this.#isShedding = false;
