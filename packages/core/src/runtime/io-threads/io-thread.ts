@@ -142,7 +142,7 @@ export class IoThread {
       case "handshakeException":
         return this.#options.onHandshakeException(message.peer, errorFrom(message.error));
       case "blocked":
-        return this.#connections.get(message.id)?.receiveBlocked();
+        return this.#connections.get(message.id)?.receiveBlocked(message.sentBytes);
       case "ended":
         return this.#connections.get(message.id)?.receiveEnd();
       case "closed":

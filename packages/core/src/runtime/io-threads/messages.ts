@@ -42,8 +42,8 @@ export type ToMainThread =
   | { readonly type: "acceptFailed"; readonly listenerId: number; readonly error: ErrorFields }
   | { readonly type: "ready"; readonly id: number; readonly security: Security | undefined }
   | { readonly type: "handshakeException"; readonly peer: string; readonly error: ErrorFields }
-  /** The socket did not take all output. The next confirmation ends that state. */
-  | { readonly type: "blocked"; readonly id: number }
+  /** The socket did not take all output. This is repeated with its progress, until the next confirmation ends that state. */
+  | { readonly type: "blocked"; readonly id: number; readonly sentBytes: number | undefined }
   | { readonly type: "ended"; readonly id: number }
   | { readonly type: "closed"; readonly id: number; readonly error: ErrorFields | null }
   | { readonly type: "posted"; readonly message: unknown };

@@ -30,6 +30,8 @@ export class ProxyConnection implements Connection {
   readonly localAddress: string;
   readonly localPort: number;
   declare security?: Security;
+  /** The I/O thread reports it only while its socket is blocked. */
+  sentBytes: number | undefined = 0;
   onConnect: () => void = noop;
   onData: (chunk: Uint8Array) => void = noop;
   onDrain: () => void = noop;
@@ -139,8 +141,9 @@ export class ProxyConnection implements Connection {
     else this.#deliver(this.#zeroCopyReads ? bytes : bytes.slice());
   }
 
-  receiveBlocked(): void {
+  receiveBlocked(sentBytes: number | undefined): void {
     this.#isBlocked = true;
+    this.sentBytes = sentBytes;
   }
 
   receiveConfirmation(sizeBytes: number): void {

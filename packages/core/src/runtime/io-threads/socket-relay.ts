@@ -17,6 +17,9 @@ import {
  */
 let writeBuffer: Uint8Array | null = null;
 
+/** How often a blocked socket reports its progress, so that a slow client is not taken for one that has stopped reading. */
+const PROGRESS_INTERVAL_MS = 1000;
+
 export interface SocketRelayOptions {
   readonly id: number;
   /** A connection that has just been accepted. */
@@ -36,7 +39,8 @@ export class SocketRelay {
   readonly #channel: SocketRelayOptions["channel"];
   #unconfirmedInputBytes = 0;
   #unconfirmedOutputBytes = 0;
-  #isBlocked = false;
+  /** Runs while the socket is blocked. */
+  #progressTimer: NodeJS.Timeout | undefined;
   #isEnded = false;
 
   constructor({ id, connection, channel, onGone }: SocketRelayOptions) {
@@ -47,6 +51,7 @@ export class SocketRelay {
     connection.onDrain = () => this.#confirmOutput();
     connection.onEnd = () => channel.sendMessage({ type: "ended", id });
     connection.onClose = (error) => {
+      clearInterval(this.#progressTimer);
       channel.sendMessage({ type: "closed", id, error: error && fieldsOf(error) });
       onGone();
     };
@@ -97,8 +102,10 @@ export class SocketRelay {
     }
     // Below its high-water mark a socket never calls `onDrain`, so such output is confirmed now.
     if (hasSpace || connection.bufferedBytes === 0) return this.#confirmOutput();
-    if (!this.#isBlocked) this.#channel.sendMessage({ type: "blocked", id: this.#id });
-    this.#isBlocked = true;
+    if (this.#progressTimer !== undefined) return;
+    const report = () => this.#channel.sendMessage({ type: "blocked", id: this.#id, sentBytes: connection.sentBytes });
+    report();
+    this.#progressTimer = setInterval(report, PROGRESS_INTERVAL_MS).unref();
   }
 
   receiveConfirmation(sizeBytes: number): void {
@@ -126,6 +133,7 @@ export class SocketRelay {
     if (this.#unconfirmedOutputBytes < CONFIRM_BYTES) return;
     this.#channel.sendConfirmation(this.#id, this.#unconfirmedOutputBytes);
     this.#unconfirmedOutputBytes = 0;
-    this.#isBlocked = false;
+    clearInterval(this.#progressTimer);
+    this.#progressTimer = undefined;
   }
 }

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import net from "node:net";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
-import { needsLinux } from "@vivarium/test-support";
+import { needsLinux, needsPosix } from "@vivarium/test-support";
 import {
   type Connection,
   canSharePort,
@@ -152,6 +152,20 @@ test("output is in transit until the I/O thread finds that the client does not r
     client.resume();
     await pollUntil(() => server.bufferedBytes === 0);
   }
+});
+
+test("a client that reads only a part of its output shows progress", needsPosix("partial writes"), async (t) => {
+  const { connect, pollUntil } = await start(t);
+  const { client, server } = await connect();
+  client.pause();
+  server.write(new Uint8Array(64 << 20));
+  await pollUntil(() => server.isOutputInTransit === false);
+  const { sentBytes = Number.NaN } = server;
+  assert.ok(sentBytes > 0, `${sentBytes} bytes`);
+  const readBytes = sentBytes + (1 << 20);
+  client.on("data", () => client.bytesRead >= readBytes && client.pause()).resume();
+  await pollUntil(() => (server.sentBytes ?? 0) >= readBytes);
+  assert.ok(server.bufferedBytes > 32 << 20);
 });
 
 test("output to a client that does not read is buffered until it drains, and arrives intact", async (t) => {
