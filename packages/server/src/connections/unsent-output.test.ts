@@ -49,6 +49,8 @@ async function startServer() {
 const HERDS: [title: string, requests: Request[], addressOf?: (index: number) => string][] = [
   ["read a large node from one address", [getData("/large")]],
   ["read a large node from many addresses", [getData("/large")], (index) => `10.0.2.${index}`],
+  ["read a large node, 10 of them from one address,", [getData("/large")], (i) => `10.0.2.${i < 10 ? 100 : i}`],
+  ["read a large node, 6 from each address,", [getData("/large")], (index) => `10.0.2.${Math.floor(index / 6)}`],
   ["read many small nodes", times(200, () => getData("/small"))],
   ["read a large node behind a sync", [setData("/", ""), sync("/"), getData("/large")]],
 ];

@@ -4,6 +4,8 @@ import type { MemoryBudget } from "@vivarium/core/base";
 export const SMALL_OUTPUT_BYTES = 64 << 10;
 /** More than one well-behaved client has, with the default limit on the size of a node. */
 const LARGE_SHARE_BYTES = 4 << 20;
+/** The reads that go ahead then add at most half to the output, which fits into what the budget has left when it becomes short. */
+const DOMINANT_SHARE = 2 / 3;
 const STALLED = "reads wait for memory; disconnected a client that does not read its replies";
 
 /** A connection with large unsent output. */
@@ -19,6 +21,9 @@ export interface OutputHolder {
 export class UnsentOutput {
   readonly #budget: MemoryBudget;
   readonly #holders = new Map<OutputHolder, number>();
+  readonly #byOwner = new Map<string, number>();
+  /** The addresses that have at least `LARGE_SHARE_BYTES`. */
+  readonly #largeOwners = new Set<string>();
   #bytes = 0;
 
   constructor(budget: MemoryBudget) {
@@ -35,23 +40,31 @@ export class UnsentOutput {
 
   /** @param bytes the memory that the connection's output takes; 0 if that is small */
   set(holder: OutputHolder, bytes: number): void {
-    this.#bytes += bytes - (this.#holders.get(holder) ?? 0);
+    const { owner } = holder;
+    const growthBytes = bytes - (this.#holders.get(holder) ?? 0);
+    const ownerBytes = (this.#byOwner.get(owner) ?? 0) + growthBytes;
+    this.#bytes += growthBytes;
     if (bytes === 0) this.#holders.delete(holder);
     else this.#holders.set(holder, bytes);
+    if (ownerBytes === 0) this.#byOwner.delete(owner);
+    else this.#byOwner.set(owner, ownerBytes);
+    if (ownerBytes < LARGE_SHARE_BYTES) this.#largeOwners.delete(owner);
+    else this.#largeOwners.add(owner);
   }
 
   /**
-   * Returns a test of whether an address has so small a share of the current output that its read need not wait: one other
-   * address has all of it, or would still have twice as much after that reply.
+   * Whether an address has so small a share of the output that its read need not wait: one other address has all of it, or most
+   * of it belongs to large addresses that would each still have twice as much after this reply.
    */
-  smallShareTest(): (owner: string, replyBytes: number) => boolean {
-    const byOwner = new Map<string, number>();
-    for (const [holder, bytes] of this.#holders) byOwner.set(holder.owner, (byOwner.get(holder.owner) ?? 0) + bytes);
-    const mostBytes = [...byOwner.values()].reduce((most, bytes) => Math.max(most, bytes), 0);
-    return (owner, replyBytes) => {
-      if (byOwner.size === 1 && !byOwner.has(owner)) return true;
-      return mostBytes >= Math.max(2 * ((byOwner.get(owner) ?? 0) + replyBytes), LARGE_SHARE_BYTES);
-    };
+  hasSmallShare(owner: string, replyBytes: number): boolean {
+    if (this.#byOwner.size === 1 && !this.#byOwner.has(owner)) return true;
+    const ownBytes = (this.#byOwner.get(owner) ?? 0) + replyBytes;
+    let largerBytes = 0;
+    for (const other of this.#largeOwners) {
+      const bytes = this.#byOwner.get(other) ?? 0;
+      if (bytes >= 2 * ownBytes) largerBytes += bytes;
+    }
+    return largerBytes >= DOMINANT_SHARE * this.#bytes;
   }
 
   /** Call this at this interval while a read waits for memory. A stall of the server then counts as one interval. */

@@ -177,8 +177,7 @@ export class Admission {
     const { clock, stats, unsentOutput } = this.#host;
     // A session of the gateway serves many callers, and the gateway limits their responses itself.
     if (socket.isInProcess === true) return false;
-    const isSmallShare = unsentOutput.smallShareTest();
-    if (isSmallShare(memory.owner, replyBytes)) return false;
+    if (unsentOutput.hasSmallShare(memory.owner, replyBytes)) return false;
     const nowMs = clock.monotonicMs();
     receiveBuffer.memoryWaitEndMs ||= Math.ceil(nowMs + MEMORY_WAIT_SHARE * (session?.timeoutMs ?? 0));
     if (nowMs >= receiveBuffer.memoryWaitEndMs) return false;
@@ -203,11 +202,10 @@ export class Admission {
     if (this.#waitingForMemory.size === 0) return;
     unsentOutput.shedStalled(MEMORY_CHECK_INTERVAL_MS);
     const nowMs = clock.monotonicMs();
-    const isSmallShare = unsentOutput.smallShareTest();
     for (const connection of this.#waitingForMemory) {
       const { receiveBuffer, memory } = connection;
       const mayWait = unsentOutput.isShort && nowMs < receiveBuffer.memoryWaitEndMs;
-      if (mayWait && !isSmallShare(memory.owner, limits.maxBufferBytes)) continue;
+      if (mayWait && !unsentOutput.hasSmallShare(memory.owner, limits.maxBufferBytes)) continue;
       this.#waitingForMemory.delete(connection);
       this.wake(connection);
     }
