@@ -20,6 +20,7 @@ export {
 export {
   borrowableBytes,
   bufferLimitAt,
+  hasLostLentMemory,
   limitInBytes,
   limitsBorrowing,
   type MemorySplit,

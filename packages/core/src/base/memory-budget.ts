@@ -155,9 +155,12 @@ export class MemoryBudget {
    * request.
    */
   usedBytesOf(kind: MemoryKind): number {
-    let bytes = 0;
-    for (const account of this.#ledger.accounts) if (account.consumer.kind === kind) bytes += account.bytes;
-    return bytes;
+    return sumOf(this.accountsOf(kind));
+  }
+
+  /** Returns the open accounts of one kind, oldest first. */
+  accountsOf(kind: MemoryKind): MemoryAccount[] {
+    return [...this.#ledger.accounts].filter(({ consumer }) => consumer.kind === kind);
   }
 
   /** How many consumers of one kind have been shed. */
@@ -364,6 +367,6 @@ function groupByOwner(accounts: readonly BudgetAccount[]): Iterable<Candidate[]>
   return byOwner.values();
 }
 
-function sumOf(accounts: readonly BudgetAccount[]): number {
+function sumOf(accounts: readonly MemoryAccount[]): number {
   return accounts.reduce((sum, { bytes }) => sum + bytes, 0);
 }

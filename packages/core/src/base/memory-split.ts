@@ -78,6 +78,20 @@ export function borrowableBytes(
   return Math.floor(share * unusedByTree(split, use.treeBytes));
 }
 
+/**
+ * Whether the tree has grown into memory that clients had borrowed, and the size of the process shows that it could not reuse it.
+ *
+ * @param use.borrowedBytes the most that clients have borrowed
+ */
+export function hasLostLentMemory(
+  split: MemorySplit,
+  use: { readonly treeBytes: number; readonly residentBytes: number; readonly borrowedBytes: number },
+): boolean {
+  const slackBytes = slackOf(split);
+  const neededBackBytes = use.borrowedBytes - unusedByTree(split, use.treeBytes);
+  return neededBackBytes > slackBytes / 8 && use.residentBytes > split.processBytes - slackBytes / 4;
+}
+
 /** Returns 1 up to `from`, and then falls linearly to 0 at `to`. */
 function falling(value: number, { from, to }: { from: number; to: number }): number {
   if (value <= from) return 1;

@@ -141,6 +141,29 @@ test("a growing tree takes its memory back in small steps", async () => {
   assert.deepEqual([limitMib(), mostPerStep], [138, 158]);
 });
 
+for (const [title, clients, sizes, disconnectsAll] of [
+  ["the tree has reused the memory that clients had borrowed", 10_000, { tree: 430, resident: 800 }, false],
+  ["the tree could not reuse the memory that clients had borrowed", 10_000, { tree: 200, resident: 860 }, true],
+  ["the process is near its limit, but the tree has not needed the borrowed memory", 10_000, { resident: 900 }, false],
+  ["the process is near its limit, but clients have borrowed nothing", 2000, { tree: 430, resident: 900 }, false],
+] as const) {
+  test(`${disconnectsAll ? "all" : "not all"} clients are disconnected, in small steps, if ${title}`, async () => {
+    const { clock, use, budget, connect } = monitorContainer();
+    connect(clients);
+    await clock.run(1000);
+    Object.assign(use, sizes);
+    for (let step = 0; step < 200; step++) {
+      const before = budget.usedBytes;
+      await clock.run(20);
+      assert.ok(before - budget.usedBytes < 40 * MIB);
+    }
+    assert.equal(budget.usedBytes === 0, disconnectsAll);
+    connect(500);
+    await clock.run(5000);
+    assert.ok(budget.usedBytes >= 500 * (52 << 10), "clients that return stay connected");
+  });
+}
+
 for (const [collectionMs, expected] of [
   [10, 10],
   [300, 1],

@@ -1,7 +1,9 @@
 import {
   borrowableBytes,
   bufferLimitAt,
+  hasLostLentMemory,
   limitsBorrowing,
+  type MemoryAccount,
   type MemoryBudget,
   slackOf,
   splitMemory,
@@ -34,6 +36,7 @@ const COOLDOWN_FACTOR = 3;
 const SHORT_COLLECTION_MS = 50;
 /** The most memory that one step takes back from consumers. It can be that of 2,000 connections. */
 const RECLAIM_STEP_BYTES = 8 << 20;
+const FRAGMENTED = "the tree needs the memory that clients have fragmented; disconnected every client once";
 
 export interface MemoryMonitorOptions {
   readonly config: Pick<ServerConfig, "memoryLimit" | "bufferMemoryLimit">;
@@ -62,6 +65,10 @@ export class MemoryMonitor {
   /** The most that `#liveHeapBytes` has been since the heap last returned its free pages. */
   #peakHeapBytes = 0;
   #peakTreeBytes = 0;
+  /** The most that consumers have borrowed since all clients were last disconnected. */
+  #peakBorrowedBytes = 0;
+  /** The clients that are still to be disconnected, so that the allocator's gaps merge. */
+  #fragmenting: MemoryAccount[] = [];
   #lastCollection = { endMs: 0, durationMs: 0 };
   /** The difference, at the last check, between RSS and the threshold at which garbage is collected. */
   #headroomBytes = 0;
@@ -97,7 +104,7 @@ export class MemoryMonitor {
 
   #tick(): void {
     this.#checkProcess();
-    const isReclaiming = this.#resizeBudget();
+    const isReclaiming = this.#resizeBudget() || this.#defragment();
     const safeMs = isReclaiming ? 0 : this.#headroomBytes / GROWTH_BYTES_PER_MS;
     const delayMs = Math.min(Math.max(safeMs, MIN_INTERVAL_MS), MAX_INTERVAL_MS);
     this.#timer = this.#options.clock.setTimer(Math.floor(delayMs), () => this.#tick(), { background: true });
@@ -112,9 +119,28 @@ export class MemoryMonitor {
     const floorBytes = bufferLimitAt(split, residentBytes);
     const heapShare = this.#liveHeapBytes / gauge.heapBytes;
     const borrowedBytes = borrowableBytes(split, { treeBytes: this.#peakTreeBytes, residentBytes, heapShare });
-    const keptBytes = Math.min(budget.limitBytes, budget.usedBytes) - RECLAIM_STEP_BYTES - floorBytes;
+    const grantedBytes = Math.min(budget.limitBytes, budget.usedBytes);
+    this.#peakBorrowedBytes = Math.max(this.#peakBorrowedBytes, grantedBytes - split.bufferBytes);
+    const keptBytes = grantedBytes - RECLAIM_STEP_BYTES - floorBytes;
     budget.resize(floorBytes, Math.max(borrowedBytes, keptBytes));
     return keptBytes > borrowedBytes;
+  }
+
+  /** Disconnects the next clients if the tree cannot reuse what others have freed. Returns whether more are to follow. */
+  #defragment(): boolean {
+    const { config, budget, gauge } = this.#options;
+    const use = {
+      treeBytes: this.#peakTreeBytes,
+      residentBytes: gauge.residentBytes(),
+      borrowedBytes: this.#peakBorrowedBytes,
+    };
+    if (hasLostLentMemory(splitMemory(config, gauge.totalBytes), use)) {
+      this.#fragmenting = budget.accountsOf("clients");
+      this.#peakBorrowedBytes = 0;
+    }
+    const endBytes = budget.usedBytes - RECLAIM_STEP_BYTES;
+    while (this.#fragmenting.length > 0 && budget.usedBytes > endBytes) this.#fragmenting.pop()?.shed(FRAGMENTED);
+    return this.#fragmenting.length > 0;
   }
 
   #checkProcess(): void {
