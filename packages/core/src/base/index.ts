@@ -24,6 +24,7 @@ export {
   limitInBytes,
   limitsBorrowing,
   type MemorySplit,
+  retainableBytes,
   slackOf,
   splitMemory,
   unusedByTree,

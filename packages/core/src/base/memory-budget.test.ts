@@ -181,6 +181,13 @@ test("consumers that keep arriving at a full budget share scans, and displace ab
   assert.ok(visits < 15 * 5000, `${visits} visits`);
 });
 
+test("no small consumer follows a large one that has exhausted a nearly full budget", () => {
+  const budget = new MemoryBudget(5_000_000);
+  for (const bytes of [...Array<number>(4999).fill(1000), 2_000_000])
+    budget.open({ kind: "clients", shed: () => {} }).charge(bytes);
+  assert.deepEqual([budget.shedCountOf("clients"), budget.usedBytes], [1, 4_999_000]);
+});
+
 test("one scan does not shed an owner's tiny stalled consumer once its large stalled ones are gone", () => {
   const budget = new MemoryBudget();
   const shed: string[] = [];

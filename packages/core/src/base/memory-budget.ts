@@ -28,7 +28,7 @@ const IN_TRANSIT_WEIGHT = 1 / 32;
 /** One scan of the accounts selects consumers that hold this share of the candidates' bytes. */
 const SCAN_SHARE = 1 / 16;
 
-/** A charge that exceeds the limit also frees this share of it. Otherwise each further connection would cause a scan. */
+/** If a charge sheds small consumers, it also frees this share of the limit. Otherwise each new connection would cause a scan. */
 const MARGIN_SHARE = 1 / 256;
 
 const EXHAUSTED = "the memory budget is exhausted; disconnected its largest consumer";
@@ -143,7 +143,7 @@ export class MemoryBudget {
   resize(floorBytes: number, borrowedBytes = 0): void {
     this.#floorBytes = floorBytes;
     this.#limitBytes = floorBytes + borrowedBytes;
-    this.#shedDownTo(this.#limitBytes);
+    this.#enforce(0);
   }
 
   get usedBytes(): number {
@@ -181,21 +181,27 @@ export class MemoryBudget {
   }
 
   #onGrowth(bytes: number): void {
-    if (this.#exceeds(this.#limitBytes)) this.#shedDownTo(Math.ceil((1 - MARGIN_SHARE) * this.#limitBytes));
+    this.#enforce(MARGIN_SHARE);
     this.#turnoverBytes += bytes;
     if (this.#turnoverBytes < TURNOVER_BYTES) return;
     this.#turnoverBytes = 0;
     this.onTurnover();
   }
 
-  #shedDownTo(bytes: number): void {
-    if (this.#isShedding) return;
+  #enforce(marginShare: number): void {
+    if (!this.#exceeds(this.#limitBytes) || this.#isShedding) return;
+    const marginBytes = marginShare * this.#limitBytes;
+    let targetBytes = this.#limitBytes;
     this.#isShedding = true;
     try {
-      while (this.#exceeds(bytes)) {
+      while (this.#exceeds(targetBytes)) {
         const victims = chooseVictims(this.#ledger.accounts);
         if (victims.length === 0) return;
-        for (const victim of victims) if (this.#exceeds(bytes)) victim.shed(EXHAUSTED);
+        for (const victim of victims) {
+          if (!this.#exceeds(targetBytes)) return;
+          targetBytes = this.#limitBytes - (victim.bytes < marginBytes / 8 ? marginBytes : 0);
+          victim.shed(EXHAUSTED);
+        }
       }
     } finally {
       this.#isShedding = false;

@@ -78,10 +78,18 @@ export function borrowableBytes(
   return Math.floor(share * unusedByTree(split, use.treeBytes));
 }
 
+/** Returns the most borrowed memory that a process of this size can still hold, whether it is in use or retained. */
+export function retainableBytes(
+  split: MemorySplit,
+  use: { readonly treeBytes: number; readonly residentBytes: number },
+): number {
+  return Math.max(0, use.residentBytes - RUNTIME_BYTES - use.treeBytes - split.bufferBytes);
+}
+
 /**
  * Whether the tree has grown into memory that clients had borrowed, and the size of the process shows that it could not reuse it.
  *
- * @param use.borrowedBytes the most that clients have borrowed
+ * @param use.borrowedBytes the most that clients have borrowed, less what has been returned or reused
  */
 export function hasLostLentMemory(
   split: MemorySplit,

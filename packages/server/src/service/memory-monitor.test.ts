@@ -150,6 +150,7 @@ for (const [title, clients, sizes, disconnectsAll] of [
   test(`${disconnectsAll ? "all" : "not all"} clients are disconnected, in small steps, if ${title}`, async () => {
     const { clock, use, budget, connect } = monitorContainer();
     connect(clients);
+    use.resident = 700;
     await clock.run(1000);
     Object.assign(use, sizes);
     for (let step = 0; step < 200; step++) {
@@ -163,6 +164,16 @@ for (const [title, clients, sizes, disconnectsAll] of [
     assert.ok(budget.usedBytes >= 500 * (52 << 10), "clients that return stay connected");
   });
 }
+
+test("borrowed memory that the tree has reused does not get all clients disconnected at a later peak", async () => {
+  const { clock, use, budget, connect } = monitorContainer();
+  connect(10_000);
+  for (const sizes of [{ resident: 700 }, { tree: 430, resident: 650 }, { resident: 900 }]) {
+    Object.assign(use, sizes);
+    await clock.run(3000);
+  }
+  assert.ok(budget.usedBytes > 60 * MIB, `${budget.usedBytes} bytes are left`);
+});
 
 for (const [collectionMs, expected] of [
   [10, 10],

@@ -5,6 +5,7 @@ import {
   limitsBorrowing,
   type MemoryAccount,
   type MemoryBudget,
+  retainableBytes,
   slackOf,
   splitMemory,
 } from "@vivarium/core/base";
@@ -65,7 +66,7 @@ export class MemoryMonitor {
   /** The most that `#liveHeapBytes` has been since the heap last returned its free pages. */
   #peakHeapBytes = 0;
   #peakTreeBytes = 0;
-  /** The most that consumers have borrowed since all clients were last disconnected. */
+  /** The most that consumers have borrowed since all clients were last disconnected, as far as it is still resident. */
   #peakBorrowedBytes = 0;
   /** The clients that are still to be disconnected, so that the allocator's gaps merge. */
   #fragmenting: MemoryAccount[] = [];
@@ -120,7 +121,10 @@ export class MemoryMonitor {
     const heapShare = this.#liveHeapBytes / gauge.heapBytes;
     const borrowedBytes = borrowableBytes(split, { treeBytes: this.#peakTreeBytes, residentBytes, heapShare });
     const grantedBytes = Math.min(budget.limitBytes, budget.usedBytes);
-    this.#peakBorrowedBytes = Math.max(this.#peakBorrowedBytes, grantedBytes - split.bufferBytes);
+    this.#peakBorrowedBytes = Math.min(
+      Math.max(this.#peakBorrowedBytes, grantedBytes - split.bufferBytes),
+      retainableBytes(split, { treeBytes: this.#peakTreeBytes, residentBytes }),
+    );
     const keptBytes = grantedBytes - RECLAIM_STEP_BYTES - floorBytes;
     budget.resize(floorBytes, Math.max(borrowedBytes, keptBytes));
     return keptBytes > borrowedBytes;

@@ -130,10 +130,10 @@ export class SocketRelay {
   }
 
   #confirmOutput(): void {
+    clearInterval(this.#progressTimer);
+    this.#progressTimer = undefined;
     if (this.#unconfirmedOutputBytes < CONFIRM_BYTES) return;
     this.#channel.sendConfirmation(this.#id, this.#unconfirmedOutputBytes);
     this.#unconfirmedOutputBytes = 0;
-    clearInterval(this.#progressTimer);
-    this.#progressTimer = undefined;
   }
 }
