@@ -21,6 +21,8 @@ interface GarbageCollector {
   allocatedBytes(): number;
   /** The part of `allocatedBytes` that is in the heap. */
   heapUsedBytes(): number;
+  /** The current size of the young generation, whether or not it is in use. A collection that shrinks the heap reduces it. */
+  youngGenerationBytes(): number;
   /**
    * Runs a full garbage collection, which blocks the process.
    * @param shrinksHeap whether to compact the heap and return its free pages to the system, which takes about twice as long
@@ -36,6 +38,10 @@ const v8Collector: GarbageCollector = {
     return statistics.used_heap_size + statistics.external_memory;
   },
   heapUsedBytes: () => process.getBuiltinModule("node:v8").getHeapStatistics().used_heap_size,
+  youngGenerationBytes() {
+    const spaces = process.getBuiltinModule("node:v8").getHeapSpaceStatistics();
+    return spaces.find(({ space_name }) => space_name === "new_space")?.space_size ?? 0;
+  },
   collect(shrinksHeap = false) {
     if (collectGarbage === undefined) {
       // The flag adds `gc` only to contexts that are created after it is set.

@@ -5,6 +5,7 @@ import { unlimitedMemory, VirtualClock } from "@vivarium/core/runtime";
 import { MemoryMonitor } from "./memory-monitor.ts";
 
 const QUIET = { log: { warn() {} }, treeBytes: () => 0 };
+const NO_HEAP = { heapUsedBytes: () => 0, youngGenerationBytes: () => 0 };
 const MIB = 1 << 20;
 
 for (const [when, residentBytes, garbageBytes, expected] of [
@@ -20,7 +21,7 @@ for (const [when, residentBytes, garbageBytes, expected] of [
       collections++;
       allocatedBytes = 0;
     };
-    const collector = { allocatedBytes: () => allocatedBytes, heapUsedBytes: () => 0, collect };
+    const collector = { allocatedBytes: () => allocatedBytes, ...NO_HEAP, collect };
     const gauge = { ...unlimitedMemory, totalBytes: 1e9, residentBytes: () => residentBytes, collector };
     const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
     const monitor = new MemoryMonitor({ config, budget: new MemoryBudget(), gauge, clock, ...QUIET });
@@ -37,7 +38,7 @@ test("garbage is collected within an event-loop turn that allocates and frees ma
   const collect = () => {
     allocatedBytes = 0;
   };
-  const collector = { allocatedBytes: () => allocatedBytes, heapUsedBytes: () => 0, collect };
+  const collector = { allocatedBytes: () => allocatedBytes, ...NO_HEAP, collect };
   const gauge = { ...unlimitedMemory, totalBytes: 1e9, residentBytes: () => 400e6, collector };
   const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
   const budget = new MemoryBudget();
@@ -69,7 +70,7 @@ for (const [residentBytes, limitBytes] of [
 /** A monitor in a container of 1 GiB, with a heap of 560 MiB. The test sets the sizes in `use`, in MiB. */
 function monitorContainer({ collectionMs = 0 } = {}) {
   const clock = new VirtualClock();
-  const use = { resident: 100, tree: 0, heap: 30, liveHeap: 30, collections: 0, shrinks: 0 };
+  const use = { resident: 100, tree: 0, heap: 30, liveHeap: 30, young: 32, collections: 0, shrinks: 0 };
   let pausedMs = 0;
   const heapUsedBytes = () => use.heap * MIB;
   const collect = (shrinksHeap = false) => {
@@ -83,7 +84,7 @@ function monitorContainer({ collectionMs = 0 } = {}) {
     totalBytes: 1024 * MIB,
     heapBytes: 560 * MIB,
     residentBytes: () => use.resident * MIB,
-    collector: { allocatedBytes: heapUsedBytes, heapUsedBytes, collect },
+    collector: { allocatedBytes: heapUsedBytes, heapUsedBytes, youngGenerationBytes: () => use.young * MIB, collect },
   };
   const monotonicMs = clock.monotonicMs.bind(clock);
   const pausingClock = {
@@ -175,13 +176,14 @@ test("borrowed memory that the tree has reused does not get all clients disconne
   assert.ok(budget.usedBytes > 60 * MIB, `${budget.usedBytes} bytes are left`);
 });
 
-for (const [collectionMs, expected] of [
-  [10, 10],
-  [300, 1],
+for (const [resident, collectionMs, expected] of [
+  [850, 10, 10],
+  [850, 300, 1],
+  [900, 300, 10],
 ] as const) {
-  test(`near the limit, one turn has ${expected} forced collections of ${collectionMs} ms`, async () => {
+  test(`at ${resident} of 922 MiB, one turn has ${expected} forced collections of ${collectionMs} ms`, async () => {
     const { clock, use, budget } = monitorContainer({ collectionMs });
-    use.resident = 850;
+    use.resident = resident;
     await clock.run(1000);
     const account = budget.open({ kind: "gateway" });
     for (let round = 0; round < 10; round++) {
@@ -204,3 +206,16 @@ test("near the limit, the heap returns its free pages once after many of its obj
   }
   assert.deepEqual(shrinks, [0, 0, 0, 1, 1, 1]);
 });
+
+for (const [resident, young, shrinks] of [
+  [700, 32, 0],
+  [700, 128, 1],
+  [600, 128, 0],
+] as const) {
+  test(`a process of ${resident} MiB shrinks a young generation of ${young} MiB ${shrinks} times`, async () => {
+    const { clock, use } = monitorContainer();
+    Object.assign(use, { resident, young, heap: 200 });
+    await clock.run(1000);
+    assert.deepEqual([use.collections, use.shrinks], [1, shrinks]);
+  });
+}

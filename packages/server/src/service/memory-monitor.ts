@@ -35,6 +35,8 @@ const MIN_GARBAGE_BYTES = 20 << 20;
 const COOLDOWN_FACTOR = 3;
 /** Near the limit, the next collection is delayed only by as much as the last one took longer than this. */
 const SHORT_COLLECTION_MS = 50;
+/** The slack allows for a young generation of this size. On a large machine, Node.js 24 lets it grow to four times as much. */
+const MAX_YOUNG_GENERATION_BYTES = 32 << 20;
 /** The most memory that one step takes back from consumers. It can be that of 2,000 connections. */
 const RECLAIM_STEP_BYTES = 8 << 20;
 const FRAGMENTED = "the tree needs the memory that clients have fragmented; disconnected every client once";
@@ -166,10 +168,12 @@ export class MemoryMonitor {
       this.#headroomBytes = Math.min(this.#headroomBytes, -1);
     // Once the safety margin is in use, memory matters more than the time that short collections take.
     const isUrgent = ownBytes > dataBytes + bufferBytes && residentBytes < processBytes;
-    if (this.#headroomBytes < 0) this.#collectAbove(garbageBytes, isUrgent);
+    // The garbage of one more cooldown could take the process above its limit.
+    const isAtLimit = isUrgent && residentBytes > processBytes - garbageBytes;
+    if (this.#headroomBytes < 0) this.#collectAbove(garbageBytes, { isUrgent, isAtLimit });
   }
 
-  #collectAbove(garbageBytes: number, isUrgent: boolean): void {
+  #collectAbove(garbageBytes: number, { isUrgent, isAtLimit }: { isUrgent: boolean; isAtLimit: boolean }): void {
     const { gauge, clock } = this.#options;
     const { collector } = gauge;
     if (collector === undefined) return;
@@ -178,9 +182,11 @@ export class MemoryMonitor {
     const startMs = clock.monotonicMs();
     const { endMs: lastEndMs, durationMs } = this.#lastCollection;
     const cooldownMs = isUrgent ? durationMs - SHORT_COLLECTION_MS : COOLDOWN_FACTOR * durationMs;
-    if (allocatedBytes - this.#liveBytes < garbageBytes || startMs < lastEndMs + cooldownMs) return;
+    const isCoolingDown = !isAtLimit && startMs < lastEndMs + cooldownMs;
+    if (allocatedBytes - this.#liveBytes < garbageBytes || isCoolingDown) return;
     // V8 keeps the pages that disconnected clients have freed, where the tree cannot use them.
-    const shrinksHeap = this.#peakHeapBytes - this.#liveHeapBytes > garbageBytes;
+    const hasFreePages = this.#peakHeapBytes - this.#liveHeapBytes > garbageBytes;
+    const shrinksHeap = hasFreePages || (isUrgent && collector.youngGenerationBytes() > MAX_YOUNG_GENERATION_BYTES);
     collector.collect(shrinksHeap);
     const endMs = clock.monotonicMs();
     this.#lastCollection = { endMs, durationMs: endMs - startMs };
