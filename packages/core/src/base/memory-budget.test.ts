@@ -188,6 +188,16 @@ test("no small consumer follows a large one that has exhausted a nearly full bud
   assert.deepEqual([budget.shedCountOf("clients"), budget.usedBytes], [1, 4_999_000]);
 });
 
+test("a large consumer is not shed for the margin", () => {
+  const budget = new MemoryBudget(5_000_000);
+  budget.open({ kind: "replication" }).charge(4_989_000);
+  budget.resize(0, 5_000_000);
+  const large = budget.open({ kind: "clients", owner: "a", isProgressing: () => true, shed: () => {} });
+  large.charge(3000);
+  for (let i = 0; i < 9; i++) budget.open({ kind: "clients", owner: "a", shed: () => {} }).charge(1000);
+  assert.deepEqual([large.isOpen, budget.shedCountOf("clients") > 1], [true, true]);
+});
+
 test("one scan does not shed an owner's tiny stalled consumer once its large stalled ones are gone", () => {
   const budget = new MemoryBudget();
   const shed: string[] = [];

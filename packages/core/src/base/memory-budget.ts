@@ -198,8 +198,9 @@ export class MemoryBudget {
         const victims = chooseVictims(this.#ledger.accounts);
         if (victims.length === 0) return;
         for (const victim of victims) {
-          if (!this.#exceeds(targetBytes)) return;
-          targetBytes = this.#limitBytes - (victim.bytes < marginBytes / 8 ? marginBytes : 0);
+          const isSmall = victim.bytes < marginBytes / 8;
+          if (!this.#exceeds(isSmall ? targetBytes : this.#limitBytes)) return;
+          targetBytes = this.#limitBytes - (isSmall ? marginBytes : 0);
           victim.shed(EXHAUSTED);
         }
       }

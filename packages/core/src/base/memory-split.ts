@@ -78,7 +78,7 @@ export function borrowableBytes(
   return Math.floor(share * unusedByTree(split, use.treeBytes));
 }
 
-/** Returns the most borrowed memory that a process of this size can still hold, whether it is in use or retained. */
+/** Estimates how much borrowed memory a process of this size can still hold, whether it is in use or retained. */
 export function retainableBytes(
   split: MemorySplit,
   use: { readonly treeBytes: number; readonly residentBytes: number },

@@ -179,7 +179,8 @@ test("borrowed memory that the tree has reused does not get all clients disconne
 for (const [resident, collectionMs, expected] of [
   [850, 10, 10],
   [850, 300, 1],
-  [900, 300, 10],
+  [900, 300, 2],
+  [900, 60, 9],
 ] as const) {
   test(`at ${resident} of 922 MiB, one turn has ${expected} forced collections of ${collectionMs} ms`, async () => {
     const { clock, use, budget } = monitorContainer({ collectionMs });
@@ -210,6 +211,7 @@ test("near the limit, the heap returns its free pages once after many of its obj
 for (const [resident, young, shrinks] of [
   [700, 32, 0],
   [700, 128, 1],
+  [950, 128, 1],
   [600, 128, 0],
 ] as const) {
   test(`a process of ${resident} MiB shrinks a young generation of ${young} MiB ${shrinks} times`, async () => {

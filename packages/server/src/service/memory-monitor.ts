@@ -27,7 +27,7 @@ const NEAR_BYTES = 512 << 20;
 /** Garbage is collected when the allocated memory has grown by this share of the limit, or by the minimum below. */
 const GARBAGE_SHARE = 0.04;
 /**
- * The minimum growth that triggers a collection. It is larger than V8's young generation, which V8 collects promptly on
+ * The minimum growth that triggers a collection. It is larger than a semi-space of 16 MiB, which V8 collects promptly on
  * its own.
  */
 const MIN_GARBAGE_BYTES = 20 << 20;
@@ -35,6 +35,8 @@ const MIN_GARBAGE_BYTES = 20 << 20;
 const COOLDOWN_FACTOR = 3;
 /** Near the limit, the next collection is delayed only by as much as the last one took longer than this. */
 const SHORT_COLLECTION_MS = 50;
+/** At the limit, collections follow each other without a cooldown, until they have taken this long in one event-loop turn. */
+const MAX_COLLECTED_MS = 500;
 /** The slack allows for a young generation of this size. On a large machine, Node.js 24 lets it grow to four times as much. */
 const MAX_YOUNG_GENERATION_BYTES = 32 << 20;
 /** The most memory that one step takes back from consumers. It can be that of 2,000 connections. */
@@ -73,6 +75,8 @@ export class MemoryMonitor {
   /** The clients that are still to be disconnected, so that the allocator's gaps merge. */
   #fragmenting: MemoryAccount[] = [];
   #lastCollection = { endMs: 0, durationMs: 0 };
+  /** The time that collections have taken since the timer last fired. */
+  #collectedMs = 0;
   /** The difference, at the last check, between RSS and the threshold at which garbage is collected. */
   #headroomBytes = 0;
 
@@ -106,6 +110,7 @@ export class MemoryMonitor {
   }
 
   #tick(): void {
+    this.#collectedMs = 0;
     this.#checkProcess();
     const isReclaiming = this.#resizeBudget() || this.#defragment();
     const safeMs = isReclaiming ? 0 : this.#headroomBytes / GROWTH_BYTES_PER_MS;
@@ -166,30 +171,35 @@ export class MemoryMonitor {
     // Only a collection shows how much of a full heap is live.
     if (borrowedBytes > 0 && limitsBorrowing(heapUsedBytes / gauge.heapBytes))
       this.#headroomBytes = Math.min(this.#headroomBytes, -1);
-    // Once the safety margin is in use, memory matters more than the time that short collections take.
-    const isUrgent = ownBytes > dataBytes + bufferBytes && residentBytes < processBytes;
-    // The garbage of one more cooldown could take the process above its limit.
-    const isAtLimit = isUrgent && residentBytes > processBytes - garbageBytes;
-    if (this.#headroomBytes < 0) this.#collectAbove(garbageBytes, { isUrgent, isAtLimit });
+    if (this.#headroomBytes >= 0) return;
+    const usesSlack = ownBytes > dataBytes + bufferBytes;
+    const leftBytes = processBytes - residentBytes;
+    const { durationMs } = this.#lastCollection;
+    let cooldownMs = COOLDOWN_FACTOR * durationMs;
+    // Once the slack is in use, memory matters more than the time that short collections take.
+    if (usesSlack && leftBytes > 0) {
+      // The garbage of one more cooldown could take the process above its limit.
+      const isAtLimit = leftBytes < Math.min(garbageBytes, slackOf(split) / 4);
+      cooldownMs = isAtLimit && this.#collectedMs < MAX_COLLECTED_MS ? 0 : durationMs - SHORT_COLLECTION_MS;
+    }
+    this.#collectAbove(garbageBytes, { cooldownMs, usesSlack });
   }
 
-  #collectAbove(garbageBytes: number, { isUrgent, isAtLimit }: { isUrgent: boolean; isAtLimit: boolean }): void {
+  #collectAbove(garbageBytes: number, { cooldownMs, usesSlack }: { cooldownMs: number; usesSlack: boolean }): void {
     const { gauge, clock } = this.#options;
     const { collector } = gauge;
     if (collector === undefined) return;
     const allocatedBytes = collector.allocatedBytes();
     this.#liveBytes = Math.min(this.#liveBytes, allocatedBytes);
     const startMs = clock.monotonicMs();
-    const { endMs: lastEndMs, durationMs } = this.#lastCollection;
-    const cooldownMs = isUrgent ? durationMs - SHORT_COLLECTION_MS : COOLDOWN_FACTOR * durationMs;
-    const isCoolingDown = !isAtLimit && startMs < lastEndMs + cooldownMs;
-    if (allocatedBytes - this.#liveBytes < garbageBytes || isCoolingDown) return;
+    if (allocatedBytes - this.#liveBytes < garbageBytes || startMs < this.#lastCollection.endMs + cooldownMs) return;
     // V8 keeps the pages that disconnected clients have freed, where the tree cannot use them.
     const hasFreePages = this.#peakHeapBytes - this.#liveHeapBytes > garbageBytes;
-    const shrinksHeap = hasFreePages || (isUrgent && collector.youngGenerationBytes() > MAX_YOUNG_GENERATION_BYTES);
+    const shrinksHeap = hasFreePages || (usesSlack && collector.youngGenerationBytes() > MAX_YOUNG_GENERATION_BYTES);
     collector.collect(shrinksHeap);
     const endMs = clock.monotonicMs();
     this.#lastCollection = { endMs, durationMs: endMs - startMs };
+    this.#collectedMs += endMs - startMs;
     this.#liveBytes = collector.allocatedBytes();
     this.#liveHeapBytes = collector.heapUsedBytes();
     this.#peakHeapBytes = Math.max(shrinksHeap ? 0 : this.#peakHeapBytes, this.#liveHeapBytes);
