@@ -77,6 +77,7 @@ class CrowdClient {
   #connecting: Promise<void> | undefined;
   /** The last session that has created its ephemeral node. */
   #ownerId = 0n;
+  #openedMs = 0;
   #writtenMs = 0;
 
   constructor(crowd: CrowdClients, index: number, watched: string[]) {
@@ -129,7 +130,7 @@ class CrowdClient {
   }
 
   #handleDisconnection(): void {
-    this.#crowd.tally.addDisconnection(this.#member);
+    this.#crowd.tally.addDisconnection({ member: this.#member, openedMs: this.#openedMs });
     this.#connecting ??= this.#connect({ backsOff: true });
   }
 
@@ -161,6 +162,7 @@ class CrowdClient {
       ...(previous && { resume: { id: previous.id, password: previous.password } }),
     });
     this.#session = session;
+    this.#openedMs = performance.now();
     const { onLost } = session;
     session.onLost = (error) => {
       onLost(error);

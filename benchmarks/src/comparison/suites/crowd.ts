@@ -122,16 +122,16 @@ async function measureIncident(scene: Scene, incident: Incident): Promise<boolea
 /** Restarts a member. It is stopped gracefully, unless `stop` has already ended it. */
 async function restart({ deployment, ensemble, clients }: Scene, server: RunningServer, stop = async () => {}) {
   const member = ensemble.servers.indexOf(server);
-  clients.tally.setStopped(member, true);
+  clients.tally.setStopped(member, performance.now());
   deployment.setProcess(member, undefined);
   await stop();
   deployment.setProcess(member, (await ensemble.restart(server)).pid);
-  clients.tally.setStopped(member, false);
+  clients.tally.setServing(member);
 }
 
 async function recordOutcome({ context, clients }: Scene, incident: Omit<Incident, "run">): Promise<void> {
   const unrecovered = await clients.untilRecovered(RECOVERY_DEADLINE_MS);
-  const { disconnections, expiredSessions, longestPauseMs } = clients.tally;
+  const { disconnections, bystanders, expiredSessions, longestPauseMs } = clients.tally;
   const [key, title] = [`crowd.${incident.key}`, `crowd, ${incident.title}`];
   const results = [
     counted(
@@ -140,6 +140,7 @@ async function recordOutcome({ context, clients }: Scene, incident: Omit<Inciden
       "less",
       disconnections,
     ),
+    counted(`${key}.bystanders`, `${title}: of those, clients that had not just moved there`, "less", bystanders),
     counted(`${key}.expired`, `${title}: expired sessions`, "less", expiredSessions),
     counted(`${key}.unrecovered`, `${title}: clients that had not recovered`, "less", unrecovered),
     seconds(`${key}.pause`, `${title}: longest pause`, longestPauseMs / 1000),
