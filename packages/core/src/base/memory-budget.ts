@@ -28,7 +28,10 @@ const IN_TRANSIT_WEIGHT = 1 / 32;
 /** One scan of the accounts selects consumers that hold this share of the candidates' bytes. */
 const SCAN_SHARE = 1 / 16;
 
-/** If a charge sheds small consumers, it also frees this share of the limit. Otherwise each new connection would cause a scan. */
+/**
+ * If a charge sheds small consumers, it also frees this share of the limit, unless a large consumer is next. Otherwise each new
+ * connection would cause a scan.
+ */
 const MARGIN_SHARE = 1 / 256;
 
 const EXHAUSTED = "the memory budget is exhausted; disconnected its largest consumer";

@@ -177,22 +177,27 @@ test("borrowed memory that the tree has reused does not get all clients disconne
 });
 
 for (const [resident, collectionMs, expected] of [
-  [850, 10, 10],
+  [850, 10, 50],
   [850, 300, 1],
   [900, 300, 2],
   [900, 60, 9],
+  [900, 40, 13],
+  [850, 50, 10],
 ] as const) {
-  test(`at ${resident} of 922 MiB, one turn has ${expected} forced collections of ${collectionMs} ms`, async () => {
+  test(`at ${resident} of 922 MiB, each turn has ${expected} forced collections of ${collectionMs} ms`, async () => {
     const { clock, use, budget } = monitorContainer({ collectionMs });
     use.resident = resident;
-    await clock.run(1000);
     const account = budget.open({ kind: "gateway" });
-    for (let round = 0; round < 10; round++) {
-      use.heap += 100;
-      account.charge(4 * MIB);
-      account.release(4 * MIB);
+    for (let turn = 0; turn < 2; turn++) {
+      await clock.run(5000);
+      use.collections = 0;
+      for (let round = 0; round < 100; round++) {
+        use.heap += 100;
+        account.charge(4 * MIB);
+        account.release(4 * MIB);
+      }
+      assert.equal(use.collections, expected);
     }
-    assert.equal(use.collections, expected);
   });
 }
 

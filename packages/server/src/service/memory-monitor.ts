@@ -35,7 +35,7 @@ const MIN_GARBAGE_BYTES = 20 << 20;
 const COOLDOWN_FACTOR = 3;
 /** Near the limit, the next collection is delayed only by as much as the last one took longer than this. */
 const SHORT_COLLECTION_MS = 50;
-/** At the limit, collections follow each other without a cooldown, until they have taken this long in one event-loop turn. */
+/** Once collections have taken this long in one event-loop turn, the full cooldown applies even at the limit. */
 const MAX_COLLECTED_MS = 500;
 /** The slack allows for a young generation of this size. On a large machine, Node.js 24 lets it grow to four times as much. */
 const MAX_YOUNG_GENERATION_BYTES = 32 << 20;
@@ -177,10 +177,10 @@ export class MemoryMonitor {
     const { durationMs } = this.#lastCollection;
     let cooldownMs = COOLDOWN_FACTOR * durationMs;
     // Once the slack is in use, memory matters more than the time that short collections take.
-    if (usesSlack && leftBytes > 0) {
+    if (usesSlack && leftBytes > 0 && this.#collectedMs < MAX_COLLECTED_MS) {
       // The garbage of one more cooldown could take the process above its limit.
       const isAtLimit = leftBytes < Math.min(garbageBytes, slackOf(split) / 4);
-      cooldownMs = isAtLimit && this.#collectedMs < MAX_COLLECTED_MS ? 0 : durationMs - SHORT_COLLECTION_MS;
+      cooldownMs = isAtLimit ? 0 : durationMs - SHORT_COLLECTION_MS;
     }
     this.#collectAbove(garbageBytes, { cooldownMs, usesSlack });
   }
