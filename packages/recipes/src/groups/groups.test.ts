@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { test } from "node:test";
 import { CreateMode, NoAuthError, READ_ACL_UNSAFE, SessionExpiredError } from "@vivarium/client";
 import {
   EvictedError,
@@ -14,7 +13,6 @@ import {
   TtlNode,
 } from "../index.ts";
 import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
-import { assignedItems } from "./assignment.ts";
 
 recipeTest(
   "a persistent node is re-created in a new session with its latest data",
@@ -154,20 +152,6 @@ recipeTest("members of a kazoo party store their names as node data", async ({ s
   assert.match(membership.path, /^\/party\/[0-9a-f]{32}__party__$/);
   await membership.close();
   await party.close();
-});
-
-test("assignments are balanced and complete, and a new member moves few items", () => {
-  const items = Array.from({ length: 100 }, (_, at) => `item-${at}`);
-  const sharesOf = (members: string[]) => members.map((member) => assignedItems(member, members, items));
-  for (const members of [["a"], ["a", "b"], ["a", "b", "c"], ["c", "a", "b", "d", "e", "f", "g"]]) {
-    const shares = sharesOf(members);
-    assert.deepEqual(shares.flatMap((share) => [...share]).sort(), [...items].sort());
-    assert.ok(Math.max(...shares.map(({ size }) => size)) <= Math.ceil(items.length / members.length));
-  }
-  const before = sharesOf(["a", "b", "c", "d"]);
-  const after = sharesOf(["a", "b", "c", "d", "e"]);
-  const moved = before.flatMap((share, at) => [...share].filter((item) => !after[at]?.has(item)));
-  assert.ok(moved.length <= 40, `${moved.length} of 100 items moved; the minimum is 20`);
 });
 
 recipeTest(

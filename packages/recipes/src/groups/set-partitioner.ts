@@ -1,4 +1,4 @@
-import { type ACL, childPath, SessionExpiredError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { type ACL, childPath, SessionExpiredError, text, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { bindToCaller, copyAcl } from "@vivarium/client/internal";
 import { ChildrenCache } from "../caches/index.ts";
 import { isCancellation, linkedAbortController, pause, untilAborted } from "../core/abort.ts";
@@ -10,7 +10,7 @@ import { retryDelayMs } from "../core/retry-delay.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { TaskRunner } from "../core/task-runner.ts";
 import { type LockHandle, LockInternals, type LockMode, nearestPredecessor } from "../locking/index.ts";
-import { assignedItems } from "./assignment.ts";
+import { ItemList } from "./assignment.ts";
 import { checkNodeOptions } from "./node-options.ts";
 import { PersistentNode } from "./persistent-node.ts";
 
@@ -49,8 +49,10 @@ interface Task {
  * Members may briefly disagree about the membership, so each item is also protected by a lock. A locked item does not
  * block the others, and a membership change interrupts only the items that move.
  *
+ * The members may list different items, as during a deployment. Each item is assigned among the members that list it.
+ *
  * ```text
- * <path>/members/<name>    one node per member
+ * <path>/members/<name>    one node per member, with the hashes of its items
  * <path>/locks/<item>      one Mutex per item
  * ```
  *
@@ -71,10 +73,11 @@ export class SetPartitioner {
   readonly #memberPath: string;
   /** The path of each item's lock. */
   readonly #lockPaths = new Map<string, string>();
+  readonly #items: ItemList;
   readonly #locks = new Map<string, LockHandle>();
 
   /**
-   * Sends no request. All members should pass the same items.
+   * Sends no request.
    * @throws TypeError if an argument is invalid
    */
   constructor(zk: ZooKeeper, path: string, items: Iterable<string>, options: SetPartitionerOptions = {}) {
@@ -89,6 +92,7 @@ export class SetPartitioner {
       if (typeof item !== "string") throw invalidArgument("an item", item, "a string");
       this.#lockPaths.set(item, childPath(childPath(path, "locks"), encodeURIComponent(item)));
     }
+    this.#items = new ItemList(this.#lockPaths.keys());
     this.path = path;
     this.name = name;
     this.#source = { zk, recipe: RECIPE, path, onError: bindToCaller(onError) };
@@ -131,14 +135,15 @@ export class SetPartitioner {
     };
     const { onError } = source;
     const owner = { recipe: RECIPE, root: this.path };
-    const member = new PersistentNode(zk, this.#memberPath, "", { acl: this.#acl, onError }, owner);
-    const members = new ChildrenCache(zk, childPath(this.path, "members"), { onError });
-    const assignment = members.select(({ names }) => [...assignedItems(this.name, names, [...this.#lockPaths.keys()])]);
+    const member = new PersistentNode(zk, this.#memberPath, this.#items.data, { acl: this.#acl, onError }, owner);
+    const members = new ChildrenCache(zk, childPath(this.path, "members"), { codec: text, onError });
+    const assignment = members.select(({ entries }) => this.#items.assignedTo(this.name, entries));
     member.ended.catch(fail);
     try {
       await member.start({ signal });
-      for await (const assigned of assignment.values({ signal })) {
-        for (const [item, task] of tasks) if (!assigned.includes(item)) task.stop.abort();
+      for await (const items of assignment.values({ signal })) {
+        const assigned = new Set(items);
+        for (const [item, task] of tasks) if (!assigned.has(item)) task.stop.abort();
         for (const item of assigned) {
           if (tasks.get(item)?.stop.signal.aborted === false) continue;
           const taskStop = linkedAbortController([signal]);
