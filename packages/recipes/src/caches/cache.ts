@@ -71,6 +71,8 @@ export abstract class Cache<T> implements AsyncDisposable {
       this.mirror = new Mirror(source, mirrorOptions);
       let wasInconsistent = false;
       return this.mirror.run(stop, (changes) => {
+        const refusal = this.#views === 0 ? this.startProblem() : undefined;
+        if (refusal !== undefined) return started(refusal);
         this.#views++;
         // This also wakes the loops of `values`.
         started();
@@ -170,6 +172,11 @@ export abstract class Cache<T> implements AsyncDisposable {
   /** Whether to cache the node at `path`, which lies below the root. By default, only other recipes' markers are omitted. */
   protected includes(path: string): boolean {
     return !isMarker(path);
+  }
+
+  /** Returns the error with which `start` rejects if the loaded nodes are unusable. @internal */
+  protected startProblem(): Error | undefined {
+    return undefined;
   }
 
   #notifyListeners(changes: readonly NodeChange[]): void {

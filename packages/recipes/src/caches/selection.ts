@@ -61,8 +61,7 @@ export class CacheSelection<S> implements AsyncIterable<S> {
   readonly subscribe = (listener: () => void): (() => void) => {
     checkFunction("subscribe: the listener", listener);
     let last = this.getSnapshot();
-    // A failed start is passed to `onError`.
-    void this.#source.lifecycle.start({}, undefined);
+    this.#source.lifecycle.startInBackground();
     return this.#source.onView(() => {
       const value = this.getSnapshot();
       if (Object.is(value, last)) return undefined;

@@ -101,20 +101,63 @@ recipeTest(
 );
 
 for (const data of ["{", "[]", '{"percentage":100}']) {
-  recipeTest(`the invalid flag ${data} is reported, and set() replaces it`, async ({ server, zk, advance }) => {
-    await server.seed({ flags: { dark: data } });
-    const errors: unknown[] = [];
-    const flags = await new FeatureFlags(
-      zk,
-      "/flags",
-      { dark: true },
-      { onError: (error) => errors.push(error) },
-    ).start();
-    assert.deepEqual([flags.isOn("dark"), errors.length], [true, 1]);
-    await flags.set("dark", false);
+  recipeTest(
+    `start() rejects the invalid flag ${data} if it is listed, until set() replaces it`,
+    async ({ server, zk }) => {
+      await server.seed({ flags: { dark: data, unlisted: data } });
+      const flags = new FeatureFlags(zk, "/flags", { dark: true }, { onError: () => undefined });
+      await assert.rejects(flags.start(), { name: "CodecError", path: "/flags/dark" });
+      await flags.set("dark", false);
+      await flags.start();
+      assert.equal(flags.isOn("dark"), false);
+      await flags.close();
+    },
+  );
+}
+
+const STARTS: Readonly<Record<string, (config: Configuration<Limits>) => Promise<unknown>>> = {
+  "start()": (config) => config.start(),
+  "an iteration": (config) => config.values().next(),
+};
+
+for (const [name, start] of Object.entries(STARTS)) {
+  recipeTest(`${name} rejects an invalid stored value, until set() replaces it`, async ({ server, zk, advance }) => {
+    await server.seed({ limits: '{"threads":5}' });
+    const config = new Configuration(zk, "/limits", options);
+    await assert.rejects(start(config), { name: "CodecError", message: /connections: must be a whole number/ });
     await advance();
-    assert.deepEqual([flags.isOn("dark"), flags.names, errors.length], [false, ["dark"], 1]);
-    await flags.close();
+    assert.deepEqual(server.leaks().watches, []);
+    await config.set({ connections: 2 });
+    await start(config);
+    assert.deepEqual(config.value, { connections: 2 });
+    await config.close();
+  });
+}
+
+recipeTest(
+  "a subscriber is told of an invalid stored value, and gets the next valid one",
+  async ({ server, zk, advance }) => {
+    await server.seed({ limits: '{"threads":5}' });
+    const [errors, values]: [unknown[], Limits[]] = [[], []];
+    const config = new Configuration(zk, "/limits", { ...options, onError: (error) => errors.push(error) });
+    config.subscribe(() => values.push(config.value));
+    await assert.rejects(config.start(), CodecError);
+    await config.set({ connections: 2 });
+    await advance();
+    assert.deepEqual([errors.length, values], [1, [{ connections: 2 }]]);
+    await config.close();
+  },
+);
+
+for (const [stored, nodes, connections] of [
+  ["an empty node", { limits: "" }, 1],
+  ["an invalid rollout", { limits: '{"connections":2}', "limits/rollout": '100 {"threads":5}' }, 2],
+] as const) {
+  recipeTest(`a configuration starts with ${stored}`, async ({ server, zk }) => {
+    await server.seed(nodes);
+    const config = await new Configuration(zk, "/limits", options).start();
+    assert.deepEqual(config.value, { connections });
+    await config.close();
   });
 }
 

@@ -58,6 +58,9 @@ export interface Rollout<T> {
  *
  * Both nodes are cached as of one zxid, so no process falls back to the old value when a rollout completes.
  *
+ * `start` rejects with a `CodecError` if the codec rejects the stored value, or with a `NoAuthError` if it cannot be read.
+ * It can be called again after `set` has replaced that value. Once started, a configuration keeps its last valid value.
+ *
  * @example
  * const limits = new Configuration(zk, "/config/limits", {
  *   codec: json<{ connections: number }>(),
@@ -122,6 +125,11 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
 
   protected override includes(path: string): boolean {
     return path === rolloutOf(this.path);
+  }
+
+  /** An invalid rollout does not count, because the stored value can serve in its place. @internal */
+  protected override startProblem(): Error | undefined {
+    return this.problems.get(this.path);
   }
 
   protected choose(): T {

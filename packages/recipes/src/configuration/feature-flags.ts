@@ -76,7 +76,8 @@ function checkDefaults(defaults: unknown): void {
  * Feature flags that can be switched at run time for all users, a percentage of them, or named users.
  *
  * Each flag is a child of `path` that holds `true`, `false`, or JSON such as
- * `{"percent":25,"on":["user-1"],"off":["user-2"]}`.
+ * `{"percent":25,"on":["user-1"],"off":["user-2"]}`. `start` rejects with a `CodecError` if a flag that is listed in the
+ * defaults has other data, or with a `NoAuthError` if it cannot be read.
  *
  * Experimental: it can change in a minor release; see docs/reference/versioning.md.
  * @experimental
@@ -137,6 +138,13 @@ export class FeatureFlags<Name extends string = string> extends ChildrenCache<Fe
     const path = childPath(this.path, name);
     const data = encodeFor(path, codec, flag);
     await this.#writer.write("set", path, options, (tx) => put(tx, path, data));
+  }
+
+  /** @internal */
+  protected override startProblem(): Error | undefined {
+    return [...this.problems].find(([path]) =>
+      Object.hasOwn(this.#defaults, path.slice(path.lastIndexOf("/") + 1)),
+    )?.[1];
   }
 
   #checkName(name: Name): void {

@@ -9,12 +9,17 @@ import { RecipeClosedError } from "./errors.ts";
  * A recipe's background work. It calls `started` once the recipe is in effect. When `stop` is aborted it cleans up and
  * resolves, and it must not wait for a connection unless it has something to delete. It rejects on a permanent error.
  * It may be called again after a cancelled `start`, but never while an earlier call is still running.
+ *
+ * Before the recipe is in effect, it can pass an error to `started`. That fails the pending calls, but not later ones.
  */
-export type BackgroundWork = (stop: AbortSignal, started: () => void) => Promise<void>;
+export type BackgroundWork = (stop: AbortSignal, started: (refusal?: Error) => void) => Promise<void>;
 
 interface Run {
   readonly stop: AbortController;
   isStarted: boolean;
+  /** Whether the work continues although no call waits for it. */
+  isKept: boolean;
+  refusal?: Error | undefined;
 }
 
 /**
@@ -60,7 +65,7 @@ export class Lifecycle {
   /**
    * Starts the work, and resolves with `result` once it has called `started`. Return this promise itself from the
    * recipe's `start`: a promise derived from it would cause an unhandled rejection if the caller ignores it.
-   * @throws AbortError, RequestTimeoutError, RecipeClosedError, or the error that ended the work
+   * @throws AbortError, RequestTimeoutError, RecipeClosedError, or the error that ended the work or refused the start
    */
   start<T>(options: WaitOptions, result: T, op = "start"): Promise<T> {
     const starting: Promise<T> = this.until(options, op, () => this.#run?.isStarted === true).then(
@@ -71,6 +76,13 @@ export class Lifecycle {
       },
     );
     return starting;
+  }
+
+  /** Starts the work, and keeps it running even while it refuses to start. Its errors go to `onError` only. */
+  startInBackground(): void {
+    if (this.#end !== undefined) return;
+    this.#run ??= runDetached(() => this.#begin());
+    this.#run.isKept = true;
   }
 
   /**
@@ -97,6 +109,7 @@ export class Lifecycle {
         // The work outlives this call, so it must not inherit its async context.
         this.#run ??= runDetached(() => this.#begin());
         if (condition()) return;
+        if (this.#run.refusal !== undefined) throw this.#run.refusal;
         await deadline.wait(
           new Promise<void>((resolve, reject) => {
             wake = resolve;
@@ -107,7 +120,7 @@ export class Lifecycle {
     } finally {
       deadline.stop();
       this.#waiters.delete(waiter);
-      if (--this.#pendingStarts === 0 && this.#run?.isStarted === false) this.#stopRun();
+      if (--this.#pendingStarts === 0 && this.#run?.isKept === false) this.#stopRun();
     }
   }
 
@@ -134,10 +147,12 @@ export class Lifecycle {
   }
 
   #begin(): Run {
-    const run: Run = { stop: linkedAbortController([]), isStarted: false };
+    const run: Run = { stop: linkedAbortController([]), isStarted: false, isKept: false };
     const { signal } = run.stop;
-    const started = (): void => {
-      run.isStarted = true;
+    const started = (refusal?: Error): void => {
+      run.refusal = refusal;
+      run.isStarted = refusal === undefined;
+      run.isKept ||= run.isStarted;
       this.notify();
     };
     this.#finished = this.#finished
