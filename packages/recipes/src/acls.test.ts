@@ -107,7 +107,7 @@ const recipeScenarios: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknow
       zk,
       async (tx) => {
         if ((await tx.get(`${PATH}/a`)) === null) tx.create(`${PATH}/a`);
-        tx.set(PATH, "a");
+        tx.setData(PATH, "a");
       },
       WAIT,
     ),

@@ -34,7 +34,7 @@ const RESULTS: Record<string, (zk: ZooKeeper) => Promise<unknown>> = {
   },
   "a transaction's own writes": (zk) =>
     transact(zk, (tx) => {
-      tx.set("/app/node", "new");
+      tx.setData("/app/node", "new");
       tx.create("/other");
       return Promise.all([tx.get("/app/node"), tx.get("/other")]);
     }),

@@ -138,7 +138,7 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
     const data = this.#encode(value);
     await this.#writer.write("set", path, options, async (tx) => {
       if ((await tx.get(path)) === null) return tx.create(path, data);
-      tx.set(path, data);
+      tx.setData(path, data);
       const rollout = rolloutOf(path);
       if ((await tx.get(rollout)) !== null) tx.delete(rollout);
     });

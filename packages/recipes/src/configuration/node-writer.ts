@@ -61,5 +61,5 @@ async function isMissing(zk: ZooKeeper, path: string, deadline: Deadline): Promi
 /** Creates or overwrites a node. It does not decode the old data, so it can replace invalid data. */
 export async function put(tx: OptimisticTransaction, path: string, data: Data): Promise<void> {
   if ((await tx.get(path)) === null) tx.create(path, data);
-  else tx.set(path, data);
+  else tx.setData(path, data);
 }

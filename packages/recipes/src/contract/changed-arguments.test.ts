@@ -177,8 +177,8 @@ const RECIPE_CASES: Record<string, Case> = {
   transact: ({ zk, call, acl }) => call(() => recipes.transact(zk, (tx) => tx.create(PATH), { acl: acl() })),
   "OptimisticTransaction.create": ({ zk, call, bytes, acl }) =>
     recipes.transact(zk, (tx) => call(() => tx.create(PATH, bytes(), { acl: acl() }))),
-  "OptimisticTransaction.set": existing(({ zk, call, bytes }) =>
-    recipes.transact(zk, (tx) => call(() => tx.set(PATH, bytes(), RAW))),
+  "OptimisticTransaction.setData": existing(({ zk, call, bytes }) =>
+    recipes.transact(zk, (tx) => call(() => tx.setData(PATH, bytes(), RAW))),
   ),
 };
 

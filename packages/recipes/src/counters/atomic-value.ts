@@ -229,7 +229,7 @@ export class AtomicValue<T> {
       const { settlements, data } = await deadline.wait(this.#applyChanges(batch, node));
       if (data !== undefined && node === null) tx.create(path, data);
       // Unchanged data is not written, so that watchers are not woken needlessly.
-      else if (data !== undefined && !bytesOf(data).equals(bytesOf(node?.data))) tx.set(path, data);
+      else if (data !== undefined && !bytesOf(data).equals(bytesOf(node?.data))) tx.setData(path, data);
       if (!(await tx.prepare())) return false;
       // The change of a caller that has given up in the meantime must not be applied.
       if (batch.some((update) => !this.#pending.has(update))) return false;

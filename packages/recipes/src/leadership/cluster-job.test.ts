@@ -144,7 +144,7 @@ interruptedWriteTest("the writes of a claim are applied once per tick", async ({
   const options = {
     signal: controller.signal,
     claim: async (tx: OptimisticTransaction, tick: Date): Promise<void> => {
-      tx.set("/ticks", `${(await tx.get("/ticks"))?.data}.`);
+      tx.setData("/ticks", `${(await tx.get("/ticks"))?.data}.`);
       tx.create(`/ticks/${tick.getTime()}`);
     },
   };

@@ -260,12 +260,12 @@ export class ClusterJob {
       if (tick.atMs > nowMs + CLOCK_TOLERANCE_MS) return false;
       if (isRestart && nowMs > tick.atMs + CLOCK_TOLERANCE_MS) {
         // This tick is old enough to have run before the clock went ahead, so the schedule restarts after it.
-        tx.set(path, nowMs, { codec: decimal });
+        tx.setData(path, nowMs, { codec: decimal });
         return (await tx.prepare()) && (await tx.commit()) ? false : undefined;
       }
       if ((lastClaimedMs >= tick.atMs && !isRestart) || (await this.#isMissed(tick, deadline))) return false;
       if (node === null) tx.create(path, tick.atMs, { codec: decimal });
-      else tx.set(path, tick.atMs, { codec: decimal });
+      else tx.setData(path, tick.atMs, { codec: decimal });
       try {
         if (addWrites !== undefined) await deadline.wait(Promise.resolve(addWrites(tx, new Date(tick.atMs))));
         if (!(await tx.prepare())) return undefined;

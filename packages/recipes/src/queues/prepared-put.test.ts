@@ -146,7 +146,7 @@ const SCHEDULERS: Readonly<
       claim: async (tx) => {
         const next = String(Number((await tx.get("/cursor"))?.data) + 1);
         (await prepare(next)).addTo(tx);
-        tx.set("/cursor", next);
+        tx.setData("/cursor", next);
       },
     }),
   guard: (zk, prepare, signal) =>

@@ -50,7 +50,7 @@ function connectAt({ server, zk, connect }: TestContext, roundTripMs: number): P
 async function increment(tx: OptimisticTransaction, path = PATH): Promise<void> {
   const node = await tx.get(path, { codec });
   if (node === null) tx.create(path, 1, { codec });
-  else tx.set(path, node.data + 1, { codec });
+  else tx.setData(path, node.data + 1, { codec });
 }
 
 const queueNodes = (server: TestServer): string[] =>

@@ -70,7 +70,7 @@ recipeTest("no waiter loses its place while writers with round trips of up to 70
     return connect({ clock, network, sessionTimeoutMs: 30_000 });
   });
   const clients = await server.advanceUntil(Promise.all(connecting));
-  const rewrite = (tx: OptimisticTransaction) => tx.get(PATH).then(() => tx.set(PATH, "1"));
+  const rewrite = (tx: OptimisticTransaction) => tx.get(PATH).then(() => tx.setData(PATH, "1"));
   const loops = clients.map(async (client) => {
     // The first attempt finds the queue, and the second has its turn.
     for (let call = 0; call < 3; call++) await transact(client, rewrite, { maxAttempts: 2 });

@@ -30,12 +30,12 @@ export interface OptimisticTransaction {
    */
   create<T>(path: string, value: T, options: MultiCreateOptions & { codec: DataCodec<T> }): void;
   /** Adds a write of a node's data to the transaction. */
-  set(path: string, data: Data): void;
+  setData(path: string, data: Data): void;
   /**
    * Adds a write of a value that is encoded by `options.codec`.
    * @throws CodecError
    */
-  set<T>(path: string, value: T, options: { codec: DataCodec<T> }): void;
+  setData<T>(path: string, value: T, options: { codec: DataCodec<T> }): void;
   /** Adds the deletion of a node to the transaction. */
   delete(path: string): void;
 }

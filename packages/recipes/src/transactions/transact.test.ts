@@ -18,7 +18,7 @@ recipeTest("concurrent increments are each applied exactly once", async ({ serve
   await zk.create("/n", "0");
   const clients = [await connect(), await connect()];
   const increment = (client: ZooKeeper): Promise<void> =>
-    transact(client, async (tx) => tx.set("/n", String(Number((await tx.get("/n"))?.data) + 1)));
+    transact(client, async (tx) => tx.setData("/n", String(Number((await tx.get("/n"))?.data) + 1)));
   const increments = Array.from({ length: 20 }, (_, at) => increment(clients[at % 2] as ZooKeeper));
   await server.advanceUntil(Promise.all(increments));
   assert.equal(await numberAt(zk, "/n"), 20);
@@ -32,7 +32,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
       const client = await connect();
       for (let round = 1; round <= 3; round++) {
         server[fault]("multi");
-        const work = transact(client, async (tx) => tx.set("/n", String(Number((await tx.get("/n"))?.data) + 1)));
+        const work = transact(client, async (tx) => tx.setData("/n", String(Number((await tx.get("/n"))?.data) + 1)));
         await server.advanceUntil(work);
         assert.equal(await numberAt(zk, "/n"), round);
       }
@@ -70,7 +70,7 @@ recipeTest("a re-created node is a conflict, even with the same version", async 
       await zk.delete("/a");
       await zk.create("/a", "new");
     }
-    tx.set("/a", `after ${readValues.at(-1)}`);
+    tx.setData("/a", `after ${readValues.at(-1)}`);
   });
   await server.advanceUntil(work);
   assert.deepEqual([readValues, String(server.node("/a")?.data)], [["old", "new"], "after new"]);
@@ -103,7 +103,7 @@ recipeTest("a transaction that keeps conflicting times out", async ({ server, co
     async (tx) => {
       await tx.get("/a");
       await client.setData("/a", "changed again");
-      tx.set("/a", "mine");
+      tx.setData("/a", "mine");
     },
     { timeoutMs: 1000 },
   );
@@ -168,7 +168,7 @@ recipeTest("an error on consistent reads is thrown after one run", async ({ serv
 });
 
 const appenders: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
-  transact: (zk) => transact(zk, async (tx) => tx.set("/n", `${(await tx.get("/n"))?.data}0`)),
+  transact: (zk) => transact(zk, async (tx) => tx.setData("/n", `${(await tx.get("/n"))?.data}0`)),
   AtomicValue: (zk) => new AtomicLong(zk, "/n", { format: "kazoo" }).update((value) => value * 10),
 };
 
@@ -215,12 +215,12 @@ recipeTest("reads see the transaction's own writes, through codecs", async ({ se
   await zk.multi().create("/set", '{"count":1}').create("/deleted").create("/replaced", "old").commit();
   const work = transact(zk, async (tx) => {
     const before = await tx.get("/set", { codec });
-    tx.set("/set", { count: (before?.data.count ?? 0) + 1 }, { codec });
+    tx.setData("/set", { count: (before?.data.count ?? 0) + 1 }, { codec });
     tx.create("/created", { count: 7 }, { codec });
     tx.delete("/deleted");
     tx.delete("/replaced");
     tx.create("/replaced", { count: 8 }, { codec });
-    tx.set("/replaced", { count: 9 }, { codec });
+    tx.setData("/replaced", { count: 9 }, { codec });
     const nodes = await Promise.all(
       ["/set", "/created", "/deleted", "/replaced"].map((path) => tx.get(path, { codec })),
     );
@@ -276,7 +276,7 @@ recipeTest("the number of attempts is limited", async ({ server, zk }) => {
   const work = async (tx: OptimisticTransaction): Promise<void> => {
     await tx.get("/a");
     await zk.setData("/a", String(++runs));
-    tx.set("/a", "mine");
+    tx.setData("/a", "mine");
   };
   await assert.rejects(server.advanceUntil(transact(zk, work, { maxAttempts: 3 })), TooManyConflictsError);
   assert.equal(await numberAt(zk, "/a"), 3);

@@ -38,7 +38,7 @@ const MAX_BACKOFF_MS = 1000;
  *
  * @example
  * try {
- *   await transact(zk, async (tx) => tx.set("/log", `${(await tx.get("/log"))?.data}.`), { maxAttempts: 3 });
+ *   await transact(zk, async (tx) => tx.setData("/log", `${(await tx.get("/log"))?.data}.`), { maxAttempts: 3 });
  * } catch (error) {
  *   if (!(error instanceof TooManyConflictsError)) throw error;
  *   console.warn("the nodes are too busy");
@@ -64,7 +64,7 @@ registerErrors({ TooManyConflictsError });
  * @example
  * await transact(zk, async (tx) => {
  *   const balance = await tx.get("/accounts/alice", { codec: json<number>() });
- *   tx.set("/accounts/alice", (balance?.data ?? 0) - 10, { codec: json() });
+ *   tx.setData("/accounts/alice", (balance?.data ?? 0) - 10, { codec: json() });
  *   tx.create("/payments/17", "10");
  * });
  */

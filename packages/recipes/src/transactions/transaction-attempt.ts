@@ -37,7 +37,7 @@ import { QUEUE_SUFFIX } from "./writer-queue.ts";
 
 type Write = { readonly path: string } & (
   | { readonly type: "create" | "createSequential"; readonly data: Buffer | null; options: MultiCreateOptions }
-  | { readonly type: "set"; readonly data: Buffer | null }
+  | { readonly type: "setData"; readonly data: Buffer | null }
   | { readonly type: "delete" }
 );
 
@@ -116,7 +116,7 @@ export class TransactionAttempt implements OptimisticTransaction {
     // With a reusable marker, this read may be the last request before the commit. Otherwise `prepare` probes.
     if (this.#reusesMarker) void this.#contention.probe(path);
     const writes = this.#writes.filter((write) => write.path === path && write.type !== "createSequential");
-    let node = writes.every(({ type }) => type === "set") ? await this.#reads.get(path) : null;
+    let node = writes.every(({ type }) => type === "setData") ? await this.#reads.get(path) : null;
     for (const write of writes) node = applyWrite(node, write);
     if (node === null) return null;
     const data = copyOf(node.data);
@@ -138,9 +138,9 @@ export class TransactionAttempt implements OptimisticTransaction {
     });
   }
 
-  set(path: string, value: unknown, options: CodecOption = {}): void {
-    this.#checkCall("tx.set", path, options, { codec: true });
-    this.#writes.push({ type: "set", path, data: encode("tx.set", path, value, options.codec) });
+  setData(path: string, value: unknown, options: CodecOption = {}): void {
+    this.#checkCall("tx.setData", path, options, { codec: true });
+    this.#writes.push({ type: "setData", path, data: encode("tx.setData", path, value, options.codec) });
   }
 
   delete(path: string, ...rest: unknown[]): void {
@@ -185,7 +185,7 @@ export class TransactionAttempt implements OptimisticTransaction {
     await reads.finish();
     const missingNodeChecks = [...reads.nodes.values()].includes(null) ? await this.#missingNodeChecks() : [];
     this.#operations = [...missingNodeChecks, ...this.#versionChecks(), ...this.#writeOperations()];
-    const updatedPaths = this.#writes.flatMap(({ type, path }) => (type === "set" ? [path] : []));
+    const updatedPaths = this.#writes.flatMap(({ type, path }) => (type === "setData" ? [path] : []));
     const pathsToProbe = updatedPaths.filter((path) => !(this.#reusesMarker && reads.nodes.has(path)));
     const probes = pathsToProbe.map((path) => this.#contention.probe(path));
     this.#journalAttempt ??= Journal.below(this.#source, this.#options, this.#markerParents()).begin(this.#deadline);
@@ -200,7 +200,7 @@ export class TransactionAttempt implements OptimisticTransaction {
 
   /** Returns the existing nodes that could hold the marker: the parents of the written nodes, then those nodes. */
   #markerParents(): string[] {
-    const createdOrDeleted = new Set(this.#writes.flatMap(({ type, path }) => (type === "set" ? [] : [path])));
+    const createdOrDeleted = new Set(this.#writes.flatMap(({ type, path }) => (type === "setData" ? [] : [path])));
     const lasting = (path: string): string =>
       path !== "/" && createdOrDeleted.has(path) ? lasting(parentOf(path)) : path;
     const parents = this.#writes.flatMap(({ type, path }) => {
@@ -278,7 +278,7 @@ export class TransactionAttempt implements OptimisticTransaction {
       const conflicts = read ? CHANGED : [];
       if (write.type === "delete") return [{ add: (tx) => tx.delete(path, expected), conflicts }];
       const { data } = write;
-      if (write.type !== "set") {
+      if (write.type !== "setData") {
         const add = (tx: Transaction): unknown => tx.create(path, data, write.options);
         return [{ add, conflicts: read === null ? [NodeExistsError] : [] }];
       }
@@ -307,7 +307,7 @@ export class TransactionAttempt implements OptimisticTransaction {
     };
     try {
       // A queue could be a child of a node that the transaction deletes, or use the last of a quota.
-      if (this.#writes.some(({ type }) => type !== "set")) this.#contention.leaveQueues();
+      if (this.#writes.some(({ type }) => type !== "setData")) this.#contention.leaveQueues();
       const committing = this.#journalAttempt.commit(build, () => this.#isUnapplied());
       this.#contention.leaveQueues();
       const results = await committing;
@@ -381,7 +381,7 @@ function applyWrite(node: GetDataResult | null, write: Write): GetDataResult | n
   if (write.type === "delete") return null;
   const { data } = write;
   const dataLength = data?.length ?? 0;
-  if (write.type !== "set") return { data, stat: withJson({ ...UNCOMMITTED_STAT, dataLength }) };
+  if (write.type !== "setData") return { data, stat: withJson({ ...UNCOMMITTED_STAT, dataLength }) };
   return node === null ? null : { data, stat: withJson({ ...node.stat, version: node.stat.version + 1, dataLength }) };
 }
 

@@ -27,7 +27,7 @@ const tickets = (server: TestServer): string[] =>
 const never = (): Promise<never> => new Promise(() => undefined);
 
 async function increment(tx: OptimisticTransaction): Promise<void> {
-  tx.set(PATH, ((await tx.get(PATH, { codec }))?.data ?? 0) + 1, { codec });
+  tx.setData(PATH, ((await tx.get(PATH, { codec }))?.data ?? 0) + 1, { codec });
 }
 
 /** Returns a callback whose first attempt conflicts, and which runs `inTurn` once it is at the head of the queue. */
@@ -51,7 +51,7 @@ async function addDeadTickets({ zk, connect }: TestContext, count: number, acl =
 }
 
 const writers: Record<string, (zk: ZooKeeper, options: { timeoutMs?: number }) => Promise<unknown>> = {
-  transact: (zk, options) => transact(zk, (tx) => tx.set(PATH, "1"), options),
+  transact: (zk, options) => transact(zk, (tx) => tx.setData(PATH, "1"), options),
   AtomicLong: (zk, options) => new AtomicLong(zk, PATH).increment(options),
   IdBlocks: (zk, options) => new IdBlocks(zk, PATH).next(options),
   RateLimiter: (zk, options) => new RateLimiter(zk, PATH, { limit: 1000 }).tryAcquire(1, options),

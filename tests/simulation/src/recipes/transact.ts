@@ -17,7 +17,7 @@ export const transact: RecipeTest = {
   run: (context) => {
     const id = uniqueName(context);
     const increment = async (tx: OptimisticTransaction): Promise<void> => {
-      tx.set(COUNT, `${(await readNumber(tx, COUNT)) + 1} ${id}`);
+      tx.setData(COUNT, `${(await readNumber(tx, COUNT)) + 1} ${id}`);
     };
     return recordOutcome(context, id, (options) => transactOn(context.zk, increment, options));
   },
@@ -53,9 +53,9 @@ export const transactThrowing: RecipeTest = {
       await sleep(rng.ms(0, 30));
       const credit = await readNumber(tx, CREDIT);
       if (debit + credit !== 0) throw tornRead;
-      tx.set(DEBIT, `${debit - 1}`);
+      tx.setData(DEBIT, `${debit - 1}`);
       if (rng.chance(0.1)) throw new PlannedError("a transaction's callback fails after its first write");
-      tx.set(CREDIT, `${credit + 1}`);
+      tx.setData(CREDIT, `${credit + 1}`);
       if ((await readNumber(tx, CREDIT)) !== credit + 1) fail("a transaction does not read its own write");
     };
     try {
@@ -98,7 +98,7 @@ export const transactRecreated: RecipeTest = {
     const overwrite = async (tx: OptimisticTransaction): Promise<void> => {
       const node = await tx.get(RECREATED);
       await context.maybeStall();
-      tx.set(RECREATED, `${id} ${node?.stat.czxid}`);
+      tx.setData(RECREATED, `${id} ${node?.stat.czxid}`);
     };
     return transactOn(zk, overwrite).finally(unsubscribe);
   },

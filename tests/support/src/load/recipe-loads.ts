@@ -186,7 +186,7 @@ export const RECIPE_LOADS: Readonly<Record<string, Load>> = {
         transact(zk, async (tx) => {
           const node = await tx.get(path, { codec });
           if (node === null) tx.create(path, 1, { codec });
-          else tx.set(path, node.data + 1, { codec });
+          else tx.setData(path, node.data + 1, { codec });
         }),
   ),
   Queue: jobs(

@@ -275,7 +275,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     ...update("transact", ({ zk, value }) =>
       transact(zk, async (tx) => {
         await tx.get(PATH);
-        tx.set(PATH, value);
+        tx.setData(PATH, value);
       }),
     ),
     hasValues: true,

@@ -15,7 +15,7 @@ const codec = json<number>();
 
 async function increment(tx: OptimisticTransaction, path: string): Promise<void> {
   const node = await tx.get(path, { codec });
-  if (node !== null) return tx.set(path, node.data + 1, { codec });
+  if (node !== null) return tx.setData(path, node.data + 1, { codec });
   if ((await tx.get(parentOf(path))) === null) tx.create(parentOf(path), null, { acl: [worldACL("cdrwa")] });
   tx.create(path, 1, { codec });
 }
@@ -50,7 +50,7 @@ const transactEntry = defineEntry<TransactArguments>({
   invalidCalls: {
     "maxAttempts of 0": ({ zk }) => transact(zk, () => undefined, { maxAttempts: 0 }),
     "an object without a codec": ({ zk, path }) => transact(zk, (tx) => tx.create(path, {} as never)),
-    "a version for set": ({ zk, path }) => transact(zk, (tx) => tx.set(path, "", { version: 1 } as never)),
+    "a version for setData": ({ zk, path }) => transact(zk, (tx) => tx.setData(path, "", { version: 1 } as never)),
     "a version for delete": ({ zk, path }) => transact(zk, (tx) => Reflect.apply(tx.delete, tx, [path, 1])),
   },
 });
