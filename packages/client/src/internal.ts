@@ -33,7 +33,7 @@ export {
   SEND_ONCE,
 } from "./retry.ts";
 export { withJson } from "./to-json.ts";
-export { chrootOf } from "./transaction.ts";
+export { allowCommit, chrootOf } from "./transaction.ts";
 export {
   canSendNow,
   countLocks,

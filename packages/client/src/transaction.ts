@@ -66,6 +66,8 @@ export class Transaction<Results extends readonly unknown[] = []> {
   readonly #host: TransactionHost;
   readonly #ops: MultiOp[] = [];
   #committed = false;
+  /** See {@link allowCommit}. @internal */
+  isCommitAllowed = true;
 
   /** Use `zk.multi()` instead of calling this constructor. @internal */
   constructor(host: TransactionHost) {
@@ -223,6 +225,12 @@ export class Transaction<Results extends readonly unknown[] = []> {
         detail: "the transaction was already committed; build a new one",
       });
     }
+    if (!this.isCommitAllowed) {
+      throw requestError(ErrorCode.BADARGUMENTS, {
+        op: "multi",
+        detail: "a callback must not commit the transaction that it receives; the recipe commits it",
+      });
+    }
     this.#committed = true;
     const results = await this.#host.send(true, [...this.#ops], options);
     const failedIndex = results.findIndex((result) => isFailedOperation(result));
@@ -240,6 +248,11 @@ export class Transaction<Results extends readonly unknown[] = []> {
 /** Returns the chroot of the client that a transaction belongs to, or undefined if `tx` is not a transaction. */
 export function chrootOf(tx: unknown): string | undefined {
   return tx instanceof Transaction ? tx.chrootPath : undefined;
+}
+
+/** Lets a recipe pass its transaction to an application's callback without letting the callback commit it. */
+export function allowCommit(tx: Transaction, isAllowed: boolean): void {
+  tx.isCommitAllowed = isAllowed;
 }
 
 /** The result of one read in a multiRead, in the format of `Promise.allSettled`. */

@@ -39,6 +39,7 @@ export {
   RecipeError,
 } from "./core/errors.ts";
 export type { JournalOptions } from "./core/journal.ts";
+export type { TransactionCallback, TransactionResults } from "./core/transaction-callback.ts";
 export { AtomicLong } from "./counters/atomic-long.ts";
 export { AtomicValue, type AtomicValueOptions } from "./counters/atomic-value.ts";
 export type { CounterOptions } from "./counters/counter-options.ts";

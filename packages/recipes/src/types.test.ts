@@ -3,8 +3,8 @@
  * count.
  */
 import { test } from "node:test";
-import type { Stat } from "@vivarium/client";
-import type { LeaderLatch, LockHandle, MultiLock, Mutex } from "./index.ts";
+import type { CreateResult, Stat, Transaction } from "@vivarium/client";
+import type { LeaderLatch, LockHandle, MultiLock, MultiLockHandle, Mutex, PreparedPut, QueueItem } from "./index.ts";
 
 /** Contains uses that the compiler must reject. It is never called. */
 export async function wrongUsesDoNotCompile(mutex: Mutex, multiLock: MultiLock, latch: LeaderLatch): Promise<void> {
@@ -23,6 +23,57 @@ export async function wrongUsesDoNotCompile(mutex: Mutex, multiLock: MultiLock, 
   // @ts-expect-error leadership may be null
   latch.leadership.token;
   void forged;
+}
+
+type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
+const resultsOf = <Actual>(_call: Promise<Actual>) => ({ are: <Expected>(_: Equal<Actual, Expected>) => undefined });
+
+/** Contains the callbacks that `guard` and `done` must accept. It is never called. */
+export function synchronousCallbacksCompile(
+  { lock, locks, item }: { lock: LockHandle; locks: MultiLockHandle; item: QueueItem<string> },
+  put: PreparedPut,
+  isDue: boolean,
+): void {
+  resultsOf(lock.guard((tx) => tx.create("/a").setData("/b", ""))).are<[CreateResult, Stat]>(true);
+  resultsOf(locks.guard((tx) => put.addTo(tx).delete("/b"))).are<[CreateResult, undefined]>(true);
+  resultsOf(lock.guard((tx) => (isDue ? tx.create("/a") : tx.delete("/a")))).are<[CreateResult] | [undefined]>(true);
+  resultsOf(lock.guard((tx) => isDue && tx.setData("/a", ""))).are<[Stat] | unknown[]>(true);
+  const addIfDue = (tx: Transaction): void => {
+    if (isDue) tx.setData("/a", "");
+  };
+  resultsOf(lock.guard(addIfDue)).are<unknown[]>(true);
+  resultsOf(locks.guard((tx): unknown => addIfDue(tx))).are<unknown[]>(true);
+  void item.done(addIfDue, { timeoutMs: 1 });
+  void item.done(isDue ? addIfDue : undefined);
+  void item.done((tx) => isDue && put.addTo(tx));
+  void item.done((tx) => (isDue ? tx.create("/a") : tx.delete("/a")));
+}
+
+/** Passes on the results of a callback whose type is generic. It is never called. */
+export function guardKeepsGenericResults<Results extends readonly unknown[]>(
+  lock: LockHandle,
+  build: (tx: Transaction) => Transaction<Results>,
+): Promise<Results> {
+  return lock.guard(build);
+}
+
+/** Contains the callbacks that `guard` and `done` must reject. It is never called. */
+export function asynchronousCallbacksDoNotCompile(
+  { lock, locks, item }: { lock: LockHandle; locks: MultiLockHandle; item: QueueItem<string> },
+  thenable: PromiseLike<void> | undefined,
+): void {
+  // @ts-expect-error an async function
+  void lock.guard(async (tx) => tx.create("/a"));
+  // @ts-expect-error an async function that returns nothing
+  void locks.guard(async () => {});
+  // @ts-expect-error the callback must not commit
+  void lock.guard((tx) => tx.create("/a").commit());
+  // @ts-expect-error it may return a thenable
+  void lock.guard(() => thenable);
+  // @ts-expect-error an async function
+  void item.done(async (tx) => tx.create("/a"));
+  // @ts-expect-error it may return a thenable
+  void item.done(() => thenable, {});
 }
 
 test("wrong uses of handles do not compile", () => undefined);

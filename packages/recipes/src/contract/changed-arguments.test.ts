@@ -199,6 +199,7 @@ const EXEMPT: Record<string, string[]> = {
     "PreparedPut.addTo",
   ],
   "its options are a type parameter, but hold no data": ["Lock.acquire", "Lock.tryAcquire", "Lock.run"],
+  "its type parameter is the result of its callback": ["LockHandle.guard", "MultiLockHandle.guard", "QueueItem.done"],
   "it stores nothing, and its TLS options need a real network": ["fourLetterWord", "viewEnsemble"],
 };
 

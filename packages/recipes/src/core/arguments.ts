@@ -61,6 +61,16 @@ export function checkFunction(what: string, value: unknown): void {
   if (typeof value !== "function") throw new TypeError(`${what} is ${describeValue(value)}; expected a function`);
 }
 
+/**
+ * Returns true if a callback that must be synchronous has returned a promise or another thenable. Its rejection is then
+ * ignored, because the caller throws a TypeError in its place.
+ */
+export function discardIfPromise(returned: unknown): boolean {
+  if (typeof (returned as Partial<PromiseLike<unknown>> | null | undefined)?.then !== "function") return false;
+  Promise.resolve(returned).catch(() => undefined);
+  return true;
+}
+
 /** Checks a `codec` option. */
 export function checkCodec(recipe: string, codec: unknown): void {
   const { encode, decode } = (codec ?? {}) as Partial<DataCodec<unknown>>;

@@ -1,6 +1,6 @@
 import { type CallOptions, RequestError, type Transaction } from "@vivarium/client";
 
-/** Adds the caller's operations to a transaction and returns it. */
+/** Adds a recipe's operations to a transaction and returns it. For an application's callback, see `addWrites`. */
 export type TransactionBuilder<Results extends readonly unknown[]> = (tx: Transaction) => Transaction<Results>;
 
 /**
@@ -17,11 +17,6 @@ export async function commitWithPrefix<Results extends readonly unknown[]>(
 ): Promise<Results> {
   const prefixSize = prefix.size;
   const transaction = build(prefix as Transaction);
-  if ((transaction as unknown) !== prefix) {
-    throw new TypeError(
-      'the callback must add its writes to the transaction it receives, and return that transaction without awaiting or committing it, as in (tx) => tx.setData("/report", data)',
-    );
-  }
   try {
     const results = await transaction.commit(options);
     return results.slice(prefixSize) as unknown as Results;

@@ -20,7 +20,7 @@ import {
   retry,
   withDeadline,
 } from "@vivarium/client/internal";
-import { checkCodec, checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
+import { checkCodec, checkFunction, checkRecipeArguments, describeValue, discardIfPromise } from "../core/arguments.ts";
 import type { ErrorSource } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
 import {
@@ -280,9 +280,7 @@ export class AtomicValue<T> {
           const current = value as T;
           next = context.run(() => change(current));
         }
-        if (next instanceof Promise) {
-          // The TypeError takes the place of any error of that promise.
-          next.catch(() => undefined);
+        if (discardIfPromise(next)) {
           throw new TypeError("update: change returned a promise; it must be synchronous, or use transact instead");
         }
         data = next instanceof EncodedValue ? next.data : context.run(() => this.#encode(next as T));

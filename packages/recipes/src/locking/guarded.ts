@@ -10,20 +10,21 @@ import { ABORTED, checkWaitOptions } from "@vivarium/client/internal";
 import { linkedAbortController } from "../core/abort.ts";
 import { checkFunction } from "../core/arguments.ts";
 import { NotHeldError } from "../core/errors.ts";
-import { commitWithPrefix, type TransactionBuilder } from "../core/transaction-prefix.ts";
+import { addWrites, type TransactionCallback, type TransactionResults } from "../core/transaction-callback.ts";
+import { commitWithPrefix } from "../core/transaction-prefix.ts";
 
 /**
  * Commits a transaction only if all nodes in `lockPaths` still exist, and stops waiting when `lost` is aborted.
  * @throws NotHeldError if one of the nodes is gone; nothing is written
  * @throws The same errors as `untilLost`.
  */
-export async function guarded<Results extends readonly unknown[]>(
+export async function guarded<Returned>(
   zk: ZooKeeper,
   lockPaths: readonly string[],
   lost: AbortSignal,
-  build: TransactionBuilder<Results>,
+  build: TransactionCallback<Returned>,
   options: WaitOptions = {},
-): Promise<Results> {
+): Promise<TransactionResults<Returned>> {
   checkFunction("guard: build", build);
   checkWaitOptions(options, { op: "guard", path: lockPaths[0] ?? "/" });
   const { timeoutMs } = options;
@@ -32,7 +33,10 @@ export async function guarded<Results extends readonly unknown[]>(
   const prefix = zk.multi();
   for (const path of lockPaths) prefix.check(path);
   try {
-    return await untilLost(lost, options.signal, (signal) => commitWithPrefix(prefix, build, { signal, ...limits }));
+    const results = await untilLost(lost, options.signal, (signal) =>
+      commitWithPrefix(prefix, (tx) => addWrites("guard", tx, build), { signal, ...limits }),
+    );
+    return results as unknown[] as TransactionResults<Returned>;
   } catch (error) {
     // Responses arrive in order, so a write that was still pending follows the read that found the node deleted.
     if (

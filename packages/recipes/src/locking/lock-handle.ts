@@ -2,7 +2,6 @@ import {
   NoNodeError,
   type SessionEvent,
   SessionExpiredError,
-  type Transaction,
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
@@ -17,6 +16,7 @@ import {
 import { reportError } from "../core/background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { type LossReason, NotHeldError, RecipeError } from "../core/errors.ts";
+import type { TransactionCallback, TransactionResults } from "../core/transaction-callback.ts";
 import { guarded } from "./guarded.ts";
 import { traceLock } from "./lock-trace.ts";
 import { isRevocationRequest } from "./revocation.ts";
@@ -409,9 +409,10 @@ export class LockHandle implements AsyncDisposable {
   /**
    * Commits writes only if the handle is still held. The transaction includes a check that the held node exists. When
    * the handle is lost, the call stops waiting, and a write that was not sent yet is withdrawn.
-   * @param build Adds the writes to the given transaction and returns it.
+   * @param build Adds the writes synchronously. If it adds none, the call only checks the node.
    * @param options `timeoutMs` defaults to the client's `requestTimeoutMs`.
-   * @returns The results of the writes.
+   * @returns The results of the writes, which have types if `build` returns the transaction.
+   * @throws TypeError if `build` returns a promise or another transaction; nothing is sent
    * @throws NotHeldError if the handle was lost or released; nothing is written
    * @throws AbortError with `mayHaveHappened` if the handle was lost while the write was in flight; its `cause` is the
    *   NotHeldError
@@ -419,10 +420,10 @@ export class LockHandle implements AsyncDisposable {
    *   retrying
    * @throws The error of the failing operation otherwise.
    */
-  async guard<Results extends readonly unknown[]>(
-    build: (tx: Transaction) => Transaction<Results>,
+  async guard<Returned>(
+    build: TransactionCallback<Returned>,
     options?: WaitOptions,
-  ): Promise<Results> {
+  ): Promise<TransactionResults<Returned>> {
     const { queue, ownNode } = this.#node;
     this.assertHeld();
     return guarded(queue.zk, pathsOf(ownNode), this.lostSignal, build, options);

@@ -1,9 +1,10 @@
-import type { Transaction, WaitOptions, ZooKeeper } from "@vivarium/client";
+import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { checkOptions, type Deadline, WAIT_OPTIONS } from "@vivarium/client/internal";
 import { linkedAbortController } from "../core/abort.ts";
 import { describeValue } from "../core/arguments.ts";
 import type { ErrorSource } from "../core/background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
+import type { TransactionCallback, TransactionResults } from "../core/transaction-callback.ts";
 import { guarded, LOCK_OPTIONS, type LockHandle, LockInternals, type LockOptions } from "../locking/index.ts";
 import { Lock } from "./lock.ts";
 import { EXCLUSIVE, MUTEX_NAMES } from "./mutex.ts";
@@ -36,10 +37,10 @@ export class MultiLockHandle implements AsyncDisposable {
   }
 
   /** Commits writes only if all locks are still held; see {@link LockHandle.guard}. */
-  async guard<Results extends readonly unknown[]>(
-    build: (tx: Transaction) => Transaction<Results>,
+  async guard<Returned>(
+    build: TransactionCallback<Returned>,
     options?: WaitOptions,
-  ): Promise<Results> {
+  ): Promise<TransactionResults<Returned>> {
     for (const handle of this.handles) handle.assertHeld();
     const paths = this.handles.map(({ path }) => path);
     return guarded(this.#source.zk, paths, this.signal, build, options);

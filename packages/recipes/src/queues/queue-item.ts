@@ -2,6 +2,7 @@ import type { Transaction, WaitOptions } from "@vivarium/client";
 import { checkWaitOptions, type Deadline, withDeadline } from "@vivarium/client/internal";
 import { checkFunction } from "../core/arguments.ts";
 import { awaitCleanUp } from "../core/clean-up.ts";
+import { addWrites, type TransactionCallback } from "../core/transaction-callback.ts";
 import { untilLost } from "../locking/index.ts";
 import type { Claim } from "./claim.ts";
 
@@ -61,21 +62,18 @@ export class QueueItem<T> implements AsyncDisposable {
    * Removes the item from the queue, and applies the writes of `build` in the same transaction. They are thus applied
    * exactly once per item.
    * @param build Adds the writes synchronously. It is called again if the transaction has to be resent.
+   * @throws TypeError if `build` returns a promise or another transaction. The item is then still held.
    * @throws NotHeldError if the lock was lost; nothing is written
    * @throws The error of the failing operation otherwise. The item is then still held.
    */
-  done(build: ((tx: Transaction) => unknown) | undefined, options?: WaitOptions): Promise<void>;
-  async done(build?: WaitOptions | ((tx: Transaction) => unknown), options?: WaitOptions): Promise<void> {
+  done<Returned>(build: TransactionCallback<Returned> | undefined, options?: WaitOptions): Promise<void>;
+  async done(build?: WaitOptions | TransactionCallback, options?: WaitOptions): Promise<void> {
     if (build === undefined || (typeof build === "object" && options === undefined)) {
       return this.#within("done", build === undefined ? options : build, (deadline) => this.#claim.done(deadline));
     }
     checkFunction("done: build", build);
-    const addWrites = (tx: Transaction): void => {
-      if ((build as (tx: Transaction) => unknown)(tx) instanceof Promise) {
-        throw new TypeError('done: build must be synchronous, as in item.done((tx) => tx.setData("/result", data))');
-      }
-    };
-    return this.#within("done", options, (deadline) => this.#claim.done(deadline, addWrites));
+    const add = (tx: Transaction): unknown => addWrites("done", tx, build as TransactionCallback);
+    return this.#within("done", options, (deadline) => this.#claim.done(deadline, add));
   }
 
   /**

@@ -25,7 +25,6 @@ export async function writeAsHolder(
   for (let written = 1; written <= count; written++) {
     await handle.guard((tx) => {
       for (const path of paths) tx.setData(path, `${handle.token} ${mode}`);
-      return tx;
     });
     await sleep(rng.ms(0, 20));
     if (written === stallAfter) await maybeStall();
