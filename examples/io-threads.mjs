@@ -10,8 +10,8 @@ import { loadConfig, startServer } from "@vivarium/server";
 // The server updates its utilization metrics every five seconds.
 const [ioThreads = "1", seconds = "6"] = process.argv.slice(2);
 const dataDir = await mkdtemp(join(tmpdir(), "vivarium-io-threads-"));
-const settings = { ioThreads, dataDir, clientPort: "0", "4lw.commands.whitelist": "mntr" };
-const { config } = await loadConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
+const overrides = { ioThreads, dataDir, clientPort: 0, "4lw.commands.whitelist": "mntr" };
+const { config } = await loadConfig({ overrides });
 const logger = { debug() {}, info() {}, warn: console.warn, error: console.error };
 const server = await startServer({ config, logger });
 try {

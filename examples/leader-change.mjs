@@ -47,16 +47,15 @@ async function startMember(id) {
   const dataDir = join(directory, String(id));
   await mkdir(dataDir);
   await writeFile(join(dataDir, "myid"), String(id));
-  const settings = {
+  const overrides = {
     dataDir,
-    clientPort: String(portOf(id)),
+    clientPort: portOf(id),
     clientPortAddress: "127.0.0.1",
-    initLimit: "10",
-    syncLimit: "5",
+    initLimit: 10,
+    syncLimit: 5,
     connectionHoldMs,
     ...members,
   };
-  const overrides = Object.entries(settings).map(([name, value]) => ({ name, value }));
   const { config } = await loadConfig({ overrides });
   return startServer({ config });
 }

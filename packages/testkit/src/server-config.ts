@@ -1,10 +1,10 @@
-import type { ServerLogger } from "@vivarium/server";
-import { ConfigError, type Override, parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
+import type { ServerLogger, ServerSettings } from "@vivarium/server";
+import { ConfigError, overridesOf, parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
 
 /** Options for `TestServer.start`. */
 export interface TestServerOptions {
   /** Settings from zoo.cfg or zookeeper.* properties, such as `{ tickTime: 500, extendedTypesEnabled: true }`. */
-  settings?: Readonly<Record<string, string | number | boolean>>;
+  settings?: ServerSettings;
   /** SASL users and their passwords, such as `{ bob: "secret" }`. */
   users?: Readonly<Record<string, string>>;
   /**
@@ -35,11 +35,7 @@ const DEFAULTS = { tickTime: 2000, "4lw.commands.whitelist": "*" };
  * @throws ConfigError for errors and also for warnings, because in a test a warning indicates a mistake.
  */
 export function serverConfig({ settings, users, dataDir }: TestServerOptions, port: number): ServerConfig {
-  const overrides: Override[] = Object.entries({ ...DEFAULTS, ...settings }).map(([name, value]) => ({
-    name,
-    value: String(value),
-    option: `settings["${name}"]`,
-  }));
+  const overrides = overridesOf("settings", { ...DEFAULTS, ...settings }, (name) => `settings["${name}"]`);
   const managed = {
     dataDir: dataDir ?? "/testkit",
     clientPort: String(port),

@@ -10,6 +10,7 @@ export { checkImageVariables } from "./image-variables.ts";
 export { isJdkSecurityProperty, isSecuritySetting, isServerProperty } from "./java-properties.ts";
 export { compileJavaRegex, compileJavaReplacement, JavaRegexError } from "./java-regex.ts";
 export { type EnsembleLink, ensembleLinks, retention } from "./kinds.ts";
+export { overridesOf } from "./overrides-of.ts";
 export {
   type Override,
   type ParseConfigOptions,

@@ -1,18 +1,21 @@
-import type { ServerConfig as ValidatedConfig } from "../config/index.ts";
+import { overridesOf, type ServerConfig as ValidatedConfig } from "../config/index.ts";
 import * as startup from "../startup/index.ts";
 import type { ConfigProblem } from "./errors.ts";
 import { requireKnownOptions } from "./require-known-options.ts";
 import { validatedConfigs } from "./validated-configs.ts";
 
+/**
+ * Settings from zoo.cfg or zookeeper.* properties, such as `{ tickTime: 500, extendedTypesEnabled: true }`. See
+ * docs/reference/configuration.md for their names.
+ */
+export type ServerSettings = Readonly<Record<string, string | number | boolean>>;
+
 /** Options for {@link loadConfig}. */
 export interface LoadConfigOptions {
   /** The path of zoo.cfg. Without one, the server listens on 127.0.0.1:2181 and keeps its data in ./data. */
   readonly file?: string | undefined;
-  /**
-   * Settings that take precedence over the file, such as `{ name: "clientPort", value: "2182" }`. See
-   * docs/reference/configuration.md for their names.
-   */
-  readonly overrides?: readonly { readonly name: string; readonly value: string }[];
+  /** Settings that take precedence over the file, such as `{ clientPort: 2182 }`. */
+  readonly overrides?: ServerSettings | undefined;
 }
 
 /**
@@ -40,27 +43,19 @@ export interface LoadedConfig {
  * @throws ConfigError if a file cannot be read or a setting is invalid.
  * @throws TypeError if an option is unknown or invalid.
  * @example
- * const overrides = [{ name: "clientPort", value: "2182" }];
- * const { config, warnings } = await loadConfig({ file: "zoo.cfg", overrides });
+ * const { config, warnings } = await loadConfig({ file: "zoo.cfg", overrides: { clientPort: 2182 } });
  * for (const { key, message } of warnings) console.warn(`${key}: ${message}`);
  */
 export async function loadConfig(options: LoadConfigOptions = {}): Promise<LoadedConfig> {
   requireKnownOptions("loadConfig", options, ["file", "overrides"]);
-  const { file, overrides = [] } = options;
-  if (!Array.isArray(overrides) || !overrides.every(isOverride))
-    throw new TypeError('overrides must be an array of string pairs, such as [{ name: "clientPort", value: "2182" }]');
+  const { file, overrides = {} } = options;
   const { config: validated, warnings } = await startup.loadConfig({
     file,
-    // Without `option`, a problem would name the command's --set.
-    overrides: overrides.map(({ name, value }) => ({ name, value, option: name })),
+    overrides: overridesOf("overrides", overrides),
   });
   const config = Object.freeze({ dataDir: validated.dataDir, dataLogDir: validated.dataLogDir });
   validatedConfigs.set(config, validated);
   return { config, warnings: [...warnings, ...commandOnlyWarnings(validated)] };
-}
-
-function isOverride(override: { name?: unknown; value?: unknown } | undefined): boolean {
-  return typeof override?.name === "string" && typeof override.value === "string";
 }
 
 /** Warns about each enabled component that `startServer` does not start. */

@@ -3,7 +3,13 @@
  * remain free to change. `npm run check` enforces this.
  */
 
-export { type LoadConfigOptions, type LoadedConfig, loadConfig, type ServerConfig } from "./config.ts";
+export {
+  type LoadConfigOptions,
+  type LoadedConfig,
+  loadConfig,
+  type ServerConfig,
+  type ServerSettings,
+} from "./config.ts";
 export { ConfigError, type ConfigProblem, StorageError } from "./errors.ts";
 export type { ServerLogger } from "./logger.ts";
 export type { RunningServer, ServerAddress, ServerStatus, StopOptions } from "./running-server.ts";

@@ -4,6 +4,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Writable } from "node:stream";
 import { test } from "node:test";
+import { inspect } from "node:util";
 import { connect } from "@vivarium/client";
 import { createTempDirectory } from "@vivarium/test-support";
 import { pino } from "pino";
@@ -14,9 +15,8 @@ const directory = createTempDirectory();
 let servers = 0;
 
 async function configWith(settings: Record<string, string> = {}) {
-  const all = { clientPort: "0", dataDir: join(directory, String(++servers)), ...settings };
-  const { config } = await loadConfig({ overrides: Object.entries(all).map(([name, value]) => ({ name, value })) });
-  return config;
+  const overrides = { clientPort: 0, dataDir: join(directory, String(++servers)), ...settings };
+  return (await loadConfig({ overrides })).config;
 }
 
 test("a server without a logger serves clients, and has no role once it has stopped", async (t) => {
@@ -106,9 +106,16 @@ test("loadConfig rejects a setting that is passed as an option", async () => {
   await assert.rejects(loadConfig({ clientPort: 1 } as never), { name: "TypeError", message: /"clientPort"/ });
 });
 
-for (const overrides of [{ clientPort: "1" }, [{ name: "clientPort", value: 1 }], [null]]) {
-  test(`loadConfig rejects the overrides ${JSON.stringify(overrides)}`, async () => {
-    await assert.rejects(loadConfig({ overrides } as never), { name: "TypeError", message: /^overrides must be/ });
+for (const overrides of [
+  [{ name: "clientPort", value: "1" }],
+  "clientPort=1",
+  null,
+  new Map(),
+  { dataDir: undefined },
+  { dataDir: [] },
+]) {
+  test(`loadConfig rejects the overrides ${inspect(overrides)}`, async () => {
+    await assert.rejects(loadConfig({ overrides } as never), { name: "TypeError", message: /^overrides.* must be/ });
   });
 }
 
@@ -117,16 +124,16 @@ test("loadConfig needs no options", async () => {
 });
 
 const COMMAND_ONLY_SETTINGS = {
-  "admin.enableServer": "true",
+  "admin.enableServer": true,
   "metricsProvider.className": "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
   "otlp.endpoint": "http://127.0.0.1:4318",
-  "gateway.port": "9998",
+  "gateway.port": 9998,
   "archive.folder": "/backups",
 };
 
 for (const [name, value] of Object.entries(COMMAND_ONLY_SETTINGS)) {
   test(`loadConfig warns that an embedded server ignores ${name}`, async () => {
-    const { warnings } = await loadConfig({ overrides: [{ name, value }] });
+    const { warnings } = await loadConfig({ overrides: { [name]: value } });
     assert.ok(warnings.some(({ key, message }) => key === name && message.includes("startServer does not start")));
   });
 }
