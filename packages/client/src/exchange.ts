@@ -84,7 +84,7 @@ class QueuedCredential extends Request {
  * The wire protocol of a session across its connections. It encodes requests in call order and decodes responses and
  * watch events. The session machine decides when to connect, ping or give up.
  *
- *   out: ConnectRequest, SASL tokens, auth packets, setWatches, requests … ping … closeSession
+ *   out: ConnectRequest, SASL tokens, auth packets, (sync), setWatches, requests … ping … closeSession
  *   in:  ConnectResponse, then responses in request order, mixed with notifications, pings and auth responses
  *
  * Invariants:
@@ -115,6 +115,8 @@ export class Exchange {
   #pingsSentMs: number[] = [];
   #isReadOnly = false;
   #serverAcceptsTraces = false;
+  /** The last zxid of the expired session, until a server is known to have caught up. */
+  #zxidBeforeRenewal: Zxid | undefined;
 
   constructor(options: ExchangeOptions, owner: ExchangeOwner) {
     this.#options = options;
@@ -151,14 +153,35 @@ export class Exchange {
   }
 
   /**
-   * Starts using a connection. Sends, in this order: the credentials, the watches to restore, the requests of each
-   * {@link OpeningStep}, and the queued requests.
+   * Starts using a connection. Sends, in this order: the credentials, the sync of a renewed session, the watches to
+   * restore, the requests of each {@link OpeningStep}, and the queued requests.
    */
   open(nowMs: number, resumed: boolean): void {
     this.credentials.writeAll(this.output);
+    this.#syncAfterRenewal(nowMs);
     this.#restorer.open(this.output, { resumed, isReadOnly: this.#isReadOnly });
     this.#negotiation.open(resumed);
     this.sendQueued(nowMs);
+  }
+
+  /**
+   * Makes the server catch up with the expired session. Opening a local session needs no transaction, so its server may
+   * be behind, and would repeat events and answer reads with older data. A server executes requests in order, so the
+   * client need not wait for the response. A read-only server cannot sync, and leaves that to the next connection.
+   */
+  #syncAfterRenewal(nowMs: number): void {
+    const seenZxid = this.#zxidBeforeRenewal;
+    if (seenZxid === undefined || this.#isReadOnly) return;
+    const onReply = (): void => {
+      this.#zxidBeforeRenewal = undefined;
+    };
+    const onError = (code: number): void => {
+      if (sync.replyZxid >= seenZxid) return onReply();
+      // This closes the connection before any later response or event is read.
+      throw new Error(`the server is behind the expired session, and refused to sync (${errorName(code)})`);
+    };
+    const sync = new InternalRequest(operations.sync, "/", { onReply, onError });
+    this.#send(sync, nowMs);
   }
 
   onConnectionLost(server: string, error: Error, nowMs: number): void {
@@ -171,8 +194,15 @@ export class Exchange {
     this.resolver.connectionLost(this.queue.connectionLost(), { server, cause: error }, nowMs);
   }
 
-  /** Resets the last zxid, because the next session may connect to servers that are behind the expired one. */
+  /**
+   * Resets the last zxid, because no server would accept it after a restore from a backup. The next session syncs
+   * instead, unless this one has seen and watched nothing: a server that enforces authentication would close a session
+   * that syncs before its `addAuth`.
+   */
   sessionEnded(): void {
+    if (this.lastZxid > 0 || this.watches.size > 0) {
+      this.#zxidBeforeRenewal = Math.max(this.#zxidBeforeRenewal ?? 0, this.lastZxid);
+    }
     this.lastZxid = 0;
   }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EventType, SpecialXid } from "@vivarium/core/protocol";
+import { ErrorCode, EventType, SpecialXid } from "@vivarium/core/protocol";
 import { MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import {
   AbortError,
@@ -13,7 +13,7 @@ import {
   SessionExpiredError,
   ZooKeeper,
 } from "./index.ts";
-import { pauseProcess, startHarness } from "./testing/harness.ts";
+import { type HarnessOptions, pauseProcess, startHarness } from "./testing/harness.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 
 const last = (events: SessionEvent[]) => events.at(-1);
@@ -157,6 +157,85 @@ test("a renewed session starts with zxid 0, because the ensemble may be behind t
     ],
   );
   assert.equal(last(events)?.type, "connected");
+});
+
+/** Starts a client that has a persistent watch and has seen zxid 7. `expire` makes it renew its session. */
+async function startRenewing(options: HarnessOptions = {}) {
+  const harness = await startHarness({ renewSession: true, extensions: false, ...options });
+  const { server, run, zk } = harness;
+  const watchEvents: string[] = [];
+  server.zxid = 7;
+  await Promise.all([zk.addWatch("/", { recursive: true, listener: ({ type }) => watchEvents.push(type) }), run(1)]);
+  zk.onSessionEvent(({ type }) => {
+    if (type === "expired") server.handshake = "grants";
+  });
+  const reconnect = async (): Promise<string[]> => {
+    server.received.length = 0;
+    server.last.close();
+    await run(1500);
+    return server.ops;
+  };
+  const expire = (): Promise<string[]> => {
+    server.handshake = "expires";
+    return reconnect();
+  };
+  return { ...harness, watchEvents, reconnect, expire };
+}
+
+test("a renewed session syncs after its credentials and before its watches and calls, and a resumed one does not", async () => {
+  const { server, zk, reconnect, expire } = await startRenewing({
+    connectString: "10.0.0.1:2181/app",
+    auth: [{ scheme: "digest", auth: "a:b" }],
+  });
+  zk.onSessionEvent(({ type }) => {
+    if (type === "expired") void zk.exists("/");
+  });
+  assert.deepEqual(await reconnect(), ["auth", "setWatches2"]);
+  assert.deepEqual(await expire(), ["auth", "sync", "setWatches2", "exists"]);
+  assert.deepEqual([...(server.received[1]?.body ?? [])], [0, 0, 0, 1, "/".charCodeAt(0)]);
+  assert.deepEqual(await reconnect(), ["auth", "setWatches2"]);
+});
+
+const FIRST_SYNCS: [outcome: string, reply: { err: number; zxid: number } | undefined, syncs: number][] = [
+  ["is lost with the connection", undefined, 2],
+  ["is throttled by a server that is behind", { err: ErrorCode.THROTTLEDOP, zxid: 6 }, 2],
+  ["is throttled by a server that is not behind", { err: ErrorCode.THROTTLEDOP, zxid: 7 }, 1],
+  ["succeeds on a server that was restored from a backup", { err: ErrorCode.OK, zxid: 3 }, 1],
+];
+
+for (const [outcome, reply, expectedSyncs] of FIRST_SYNCS) {
+  test(`the sync of a renewed session is ${expectedSyncs === 1 ? "not " : ""}repeated if it ${outcome}`, async () => {
+    const { server, zk, watchEvents, expire } = await startRenewing();
+    let syncs = 0;
+    server.on("sync", ({ xid }, connection) => {
+      assert.deepEqual(watchEvents, []);
+      if (++syncs > 1) connection.reply(xid);
+      else if (reply === undefined) connection.close();
+      else connection.reply(xid, reply.err, undefined, reply.zxid);
+    });
+    await expire();
+    assert.deepEqual([syncs, watchEvents, zk.state], [expectedSyncs, ["gap"], "connected"]);
+  });
+}
+
+test("a renewed session sends nothing before addAuth if the old one has seen and watched nothing", async () => {
+  const { server, run, zk } = await startHarness({ renewSession: true });
+  zk.onSessionEvent(({ type }) => {
+    if (type === "expired") server.handshake = "grants";
+  });
+  server.handshake = "expires";
+  server.last.close();
+  await run(1500);
+  assert.deepEqual([server.connects.length, zk.state, server.ops], [3, "connected", []]);
+});
+
+test("a session that is renewed on a read-only server leaves the sync to the next server with a quorum", async () => {
+  const { server, reconnect, expire } = await startRenewing({ readOnly: true });
+  server.readOnly = true;
+  server.isro = "ro";
+  assert.deepEqual(await expire(), ["setWatches2"]);
+  server.readOnly = false;
+  assert.deepEqual(await reconnect(), ["sync", "setWatches2"]);
 });
 
 test("a server that restarted without data rejects the client until the session expires", async () => {

@@ -489,7 +489,8 @@ test("a write is not resolved or resent in a renewed session", async () => {
   server.handshake = "expires";
   await reconnect();
   await Promise.all([zk.setData("/w2", ""), run(1)]);
-  assert.deepEqual([write.result, resent(), anchors], ["SessionExpired?", ["/w2"], [0, 0]]);
+  // "/" is the sync of the renewed session.
+  assert.deepEqual([write.result, resent(), anchors], ["SessionExpired?", ["/", "/w2"], [0, 0]]);
 });
 
 for (const [when, result] of [
