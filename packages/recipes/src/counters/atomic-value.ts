@@ -20,7 +20,7 @@ import {
   retry,
   withDeadline,
 } from "@vivarium/client/internal";
-import { checkCodec, checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
+import { checkCodec, checkFunction, checkRecipeArguments, describeValue, discardIfPromise } from "../core/arguments.ts";
 import type { ErrorSource } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
 import {
@@ -229,7 +229,7 @@ export class AtomicValue<T> {
       const { settlements, data } = await deadline.wait(this.#applyChanges(batch, node));
       if (data !== undefined && node === null) tx.create(path, data);
       // Unchanged data is not written, so that watchers are not woken needlessly.
-      else if (data !== undefined && !bytesOf(data).equals(bytesOf(node?.data))) tx.set(path, data);
+      else if (data !== undefined && !bytesOf(data).equals(bytesOf(node?.data))) tx.setData(path, data);
       if (!(await tx.prepare())) return false;
       // The change of a caller that has given up in the meantime must not be applied.
       if (batch.some((update) => !this.#pending.has(update))) return false;
@@ -280,9 +280,7 @@ export class AtomicValue<T> {
           const current = value as T;
           next = context.run(() => change(current));
         }
-        if (next instanceof Promise) {
-          // The TypeError takes the place of any error of that promise.
-          next.catch(() => undefined);
+        if (discardIfPromise(next)) {
           throw new TypeError("update: change returned a promise; it must be synchronous, or use transact instead");
         }
         data = next instanceof EncodedValue ? next.data : context.run(() => this.#encode(next as T));
