@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { RequestTimeoutError } from "@vivarium/client";
+import { CodecError, RequestTimeoutError } from "@vivarium/client";
 import { RateLimiter } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
@@ -46,4 +46,9 @@ recipeTest("calls that waited for an outage to end share one burst with later ca
   server.resume();
   assert.deepEqual(await server.advanceUntil(Promise.all(early)), [true, true]);
   assert.equal(await server.advanceUntil(limiter.tryAcquire()), false);
+});
+
+recipeTest("a limiter does not overwrite a node that holds a single number", async ({ server, zk }) => {
+  await zk.create(PATH, "17", { makeParents: true });
+  await assert.rejects(server.advanceUntil(new RateLimiter(zk, PATH, { limit: 1 }).tryAcquire()), CodecError);
 });

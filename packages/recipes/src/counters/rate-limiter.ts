@@ -55,14 +55,14 @@ interface Bucket {
 
 const EMPTY: Bucket = { arrivalTime: 0, reservedAt: 0, correction: 0 };
 
-/** Decimal numbers, separated by spaces. A single number is the arrival time. */
+/** Three decimal numbers, separated by spaces. */
 const bucketCodec: DataCodec<Bucket> = {
   encode: ({ arrivalTime, reservedAt, correction }) =>
     [arrivalTime, reservedAt, correction].map((value) => decimal.encode(value)).join(" "),
   decode: (data, path) => {
     const text = data?.toString("latin1") ?? "";
     const numbers = text.split(" ").map(Number);
-    if (!(/^\d+(?: \d+ \d+)?$/.test(text) && numbers.every(Number.isSafeInteger))) {
+    if (!(/^\d+ \d+ \d+$/.test(text) && numbers.every(Number.isSafeInteger))) {
       throw new CodecError(path, "the data is not the state of a RateLimiter; check the path, or delete the node");
     }
     const [arrivalTime = 0, reservedAt = 0, correction = 0] = numbers;

@@ -10,10 +10,9 @@
  * qn-0000000012                    ZooKeeper's bundled recipes
  * ```
  *
- * An entry that has failed also carries its number of failures and the time of its next attempt, as in
- * `queue-retry-2-1798266487000-0000000013`. Curator and kazoo accept such a name, and sort it after the other entries of
- * the same priority. Each leading zero of that number stands for a crash, as in `retry-002-`. A separate field would make
- * the name invalid for the consumers of earlier releases.
+ * An entry that has failed also carries its number of failures, the time of its next attempt and its number of crashes,
+ * as in `queue-retry-2-1798266487000-1-0000000013`. Curator and kazoo accept such a name, and sort it after the other
+ * entries of the same priority.
  *
  * @see Curator's DistributedQueue, DistributedIdQueue, DistributedPriorityQueue and DistributedDelayQueue, and
  *   kazoo/recipe/queue.py
@@ -30,7 +29,7 @@ export interface EntryLabel {
   readonly id?: string | undefined;
   /** The number of failed attempts. Default 0. */
   readonly failures?: number;
-  /** How many of them ended in a crash. A name counts up to {@link REPEATED_CRASHES}. Default 0. */
+  /** How many of them ended in a crash. An attempt that fails with an error reduces it to at most 1. Default 0. */
   readonly crashes?: number;
   /** When the entry becomes available, in milliseconds since the Unix epoch. Default 0, which means immediately. */
   readonly dueMs?: number;
@@ -53,11 +52,8 @@ export interface EntryNames {
   readonly isRankedByTime?: boolean;
 }
 
-/** The number of crashes after which an entry runs alone. */
-export const REPEATED_CRASHES = 2;
-
 /** Matches what follows the prefix. */
-const SUFFIX = /^(?:retry-(?<zeros>0{0,2})(?<failures>\d+)-(?<dueMs>\d+)-)?(?<sequence>\d{10}|-\d{9,10})$/;
+const SUFFIX = /^(?:retry-(?<failures>\d+)-(?<dueMs>\d+)-(?<crashes>\d+)-)?(?<sequence>\d{10}|-\d{9,10})$/;
 
 const curatorPriority: EntryNames = {
   prefix: ({ rank }) => `queue-${rank < 0 ? 0 : 1}${(rank >>> 0).toString(16).toUpperCase().padStart(8, "0")}`,
@@ -96,8 +92,7 @@ export const DELAY: EntryNames = {
 export function namePrefix({ prefix, isRankedByTime }: EntryNames, label: EntryLabel): string {
   const { failures = 0, crashes = 0, dueMs = 0 } = label;
   if (failures === 0) return prefix(label);
-  const zeros = "0".repeat(Math.min(crashes, REPEATED_CRASHES));
-  return `${prefix(isRankedByTime === true ? { rank: dueMs } : label)}retry-${zeros}${failures}-${dueMs}-`;
+  return `${prefix(isRankedByTime === true ? { rank: dueMs } : label)}retry-${failures}-${dueMs}-${crashes}-`;
 }
 
 /** Parses an entry name. Returns undefined if it does not match the format. */
@@ -106,7 +101,7 @@ export function parseEntry({ pattern, rankOf, isRankedByTime }: EntryNames, name
   const suffix = start === null ? undefined : SUFFIX.exec(name.slice(start[0].length))?.groups;
   if (suffix === undefined) return undefined;
   const { rank: rankText, id } = start?.groups ?? {};
-  const { zeros = "", failures = 0, dueMs = 0, sequence } = suffix;
+  const { failures = 0, dueMs = 0, crashes = 0, sequence } = suffix;
   const rank = rankText !== undefined && rankOf !== undefined ? rankOf(rankText) : 0;
   return {
     name,
@@ -115,7 +110,7 @@ export function parseEntry({ pattern, rankOf, isRankedByTime }: EntryNames, name
     rank,
     id,
     failures: Number(failures),
-    crashes: zeros.length,
+    crashes: Number(crashes),
     dueMs: isRankedByTime === true ? rank : Number(dueMs),
   };
 }

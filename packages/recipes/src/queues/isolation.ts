@@ -1,20 +1,18 @@
 import { type Deadline, isClientTerminated, sessionEventWhere, withDeadline } from "@vivarium/client/internal";
 import { perClient } from "../core/per-client.ts";
 import { until } from "../core/until.ts";
-import { type Entry, REPEATED_CRASHES } from "./entry-names.ts";
+import type { Entry } from "./entry-names.ts";
 import type { EntryStore } from "./entry-store.ts";
-import { type GateTicket, JobGate } from "./job-gate.ts";
+import { JobGate } from "./job-gate.ts";
 import type { QueueSettings } from "./queue-options.ts";
 
-/** How long a queue's workers first take no items, while an entry waits for their running jobs. */
-const QUEUE_TIMEOUT_MS = 30_000;
-/** How long the jobs of different queues wait for each other. Without a limit, a job that awaits another could deadlock. */
-const CLIENT_TIMEOUT_MS = 60_000;
+/** The number of crashes after which an entry runs alone. */
+const REPEATED_CRASHES = 2;
+/** How long running jobs can keep the next one waiting. */
+const GATE_TIMEOUT_MS = 30_000;
 
 /** A crash ends the jobs of all queues in the process. The client stands for the process. */
-const clientGateOf = perClient(
-  (zk) => new JobGate(zk.environment.clock, { timeoutMs: CLIENT_TIMEOUT_MS, onTimeout: "admit" }),
-);
+const gateOf = perClient((zk) => new JobGate(zk.environment.clock, GATE_TIMEOUT_MS));
 
 /**
  * Runs an entry alone after repeated crashes. A crash does not show which of the running jobs caused it, so they would
@@ -25,18 +23,14 @@ const clientGateOf = perClient(
  */
 export class Isolation<T> {
   readonly #settings: QueueSettings<T>;
-  readonly #gates: readonly JobGate[];
 
   constructor(settings: QueueSettings<T>) {
-    const { zk } = settings;
     this.#settings = settings;
-    const queueGate = new JobGate(zk.environment.clock, { timeoutMs: QUEUE_TIMEOUT_MS, onTimeout: "refuse" });
-    this.#gates = [queueGate, clientGateOf(zk)];
   }
 
   /**
    * Waits until the job of an entry may run.
-   * @returns A function to call when the job has ended, or null if the worker should continue with another entry.
+   * @returns A function to call when the job has ended, or null if another consumer has taken the entry.
    */
   async admit(store: EntryStore<T>, entry: Entry, deadline: Deadline): Promise<(() => void) | null> {
     const { zk } = this.#settings;
@@ -45,21 +39,12 @@ export class Isolation<T> {
     const [terminated, stopListening] = sessionEventWhere(zk, () => isClientTerminated(zk));
     const watch = this.#mustRunAlone(entry) ? new AbortController() : undefined;
     const taken = watch && this.#untilTaken(store, entry, watch.signal);
-    const interruptions = [terminated.then(() => true), ...(taken ? [taken] : [])];
-    const tickets: GateTicket[] = [];
-    const leave = (): void => {
-      for (const ticket of tickets) ticket.leave();
-    };
+    const interruptions = [terminated, ...(taken ? [taken] : [])];
+    const { admitted, leave } = gateOf(zk).enter(taken !== undefined);
     try {
-      for (const gate of this.#gates) {
-        const ticket = gate.enter(taken !== undefined);
-        tickets.push(ticket);
-        if (await deadline.wait(Promise.race([ticket.isAdmitted, ...interruptions]))) continue;
-        leave();
-        this.#settings.skipped.postpone(store.pathOf(entry));
-        return null;
-      }
-      return leave;
+      if ((await deadline.wait(Promise.race([admitted, ...interruptions]))) !== "taken") return leave;
+      leave();
+      return null;
     } catch (error) {
       leave();
       throw error;
@@ -75,10 +60,10 @@ export class Isolation<T> {
   }
 
   /**
-   * Resolves with false once the entry is locked or gone. All workers see the entry and start to wait for their jobs, but
+   * Resolves once the entry is locked or gone. All workers see the entry and start to wait for their jobs, but
    * only the first needs to finish that wait.
    */
-  #untilTaken(store: EntryStore<T>, entry: Entry, signal: AbortSignal): Promise<false> {
+  #untilTaken(store: EntryStore<T>, entry: Entry, signal: AbortSignal): Promise<"taken"> {
     const { zk, path } = this.#settings;
     return new Promise((resolve) => {
       withDeadline(
@@ -88,7 +73,7 @@ export class Isolation<T> {
         (deadline) =>
           until(zk, deadline, async (reader) => {
             const isLocked = (await reader.stat(`${store.locks.path}/${entry.name}`)) !== null;
-            return isLocked || !(await reader.stat(store.pathOf(entry))) ? false : undefined;
+            return isLocked || !(await reader.stat(store.pathOf(entry))) ? ("taken" as const) : undefined;
           }),
         // The attempt to lock the entry reports any lasting error.
       ).then(resolve, () => undefined);

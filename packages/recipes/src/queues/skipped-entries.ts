@@ -36,7 +36,7 @@ export class SkippedEntries {
     this.#skips.set(path, { untilMs: Number.POSITIVE_INFINITY, delayMs: MAX_DELAY_MS });
   }
 
-  /** Skips an entry for a time that doubles with each call, because it cannot be rewritten at a quota, or run alone yet. */
+  /** Skips an entry for a time that doubles with each call, because it cannot be rewritten at a quota. */
   postpone(path: string, failure = this.failureOf(path)): void {
     const previous = this.#skips.get(path);
     const delayMs = previous === undefined ? FIRST_DELAY_MS : Math.min(2 * previous.delayMs, MAX_DELAY_MS);

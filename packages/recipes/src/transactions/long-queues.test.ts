@@ -1,6 +1,6 @@
 /** Tests writer queues that are long enough for their waiters to rely on heartbeats. */
 import assert from "node:assert/strict";
-import { CreateMode, NoNodeError, type ZooKeeper } from "@vivarium/client";
+import { NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { ignoring } from "@vivarium/client/internal";
 import { distantProcess } from "../contract/distant-network.ts";
 import type { FaultyProcess } from "../contract/sweep/faulty-process.ts";
@@ -120,17 +120,6 @@ recipeTest("a waiter far from the head does not renew its ticket while the queue
   await context.advance(JOINED_MS);
   assert.equal(await renewalsOfLast(context, writers), 0);
   await stopWriters(context, writers);
-});
-
-recipeTest("a waiter that sees the ticket of an older client keeps renewing its own", async (context) => {
-  const { zk, advance } = context;
-  const writers = await startWriters(context);
-  await advance(JOINED_MS);
-  await zk.create(`${writerQueuePath(zk, "/app", PATH)}/ab-1000ms-`, null, { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
-  const last = { ...(writers[0] as Writer), value: new AtomicLong((writers[0] as Writer).zk, PATH).increment() };
-  await advance(JOINED_MS);
-  assert.equal(await renewalsOfLast(context, [last]), 4);
-  await stopWriters(context, [...writers, last]);
 });
 
 recipeTest("a waiter whose tickets are deleted again and again starts to renew them", async (context) => {

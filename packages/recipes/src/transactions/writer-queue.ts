@@ -4,7 +4,7 @@
  * ```text
  * /counters/visits
  * /counters/_vivarium-<hash of the path>.waiters    a container, deleted by the last waiter
- *   <random>-v2-<lifetime>ms-0000000007             an ephemeral ticket
+ *   <random>-<lifetime>ms-0000000007                an ephemeral ticket
  * ```
  *
  * A client has at most one ticket in a queue. Its other calls wait in memory.
@@ -42,8 +42,6 @@ import { RenewalSchedule } from "./renewal-schedule.ts";
 export const QUEUE_SUFFIX = ".waiters";
 
 const RENEW_INTERVAL_MS = 250;
-/** Marks the tickets of clients that know heartbeats. Older clients delete every ticket that is not renewed. */
-const VERSION_TAG = "-v2-";
 /** A waiter watches the ticket this many places ahead, so that its next listing overlaps with its predecessor's attempt. */
 const WATCH_DISTANCE = 2;
 /** A call that has lost this many tickets stops relying on heartbeats, so that it cannot starve. */
@@ -147,7 +145,6 @@ export class Ticket {
   readonly #inFlight = new Set<"renewal" | "heartbeat">();
   #wasEvicted = false;
   #isYoung = true;
-  #hasSeenOlderClient = false;
   #gapStart = { atMs: 0, connects: 0 };
 
   /** @param limitMs How long the ticket may stay at the head of its queues before it leaves them. */
@@ -157,7 +154,7 @@ export class Ticket {
     this.#limitMs = limitMs;
     this.#history = history;
     const random = Buffer.from(zk.environment.random.bytes(8)).toString("hex");
-    this.#prefix = `${random}${VERSION_TAG}${boundedLifetimeMs(2 * history.longestGapMs)}ms-`;
+    this.#prefix = `${random}-${boundedLifetimeMs(2 * history.longestGapMs)}ms-`;
   }
 
   /**
@@ -242,7 +239,6 @@ export class Ticket {
   async #list(queue: string): Promise<Listing> {
     try {
       const { children, stat } = await this.#zk.getChildren(queue, NO_TIMEOUT);
-      this.#hasSeenOlderClient ||= children.some((name) => !name.includes(VERSION_TAG));
       return { tickets: ticketPaths(queue, children), stat };
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
@@ -296,7 +292,7 @@ export class Ticket {
     });
   }
 
-  /** Also renews the ticket, for older clients. A writer whose ticket is gone thus sends no heartbeat. */
+  /** Also renews the ticket, so that a writer whose ticket is gone sends no heartbeat. */
   async #sendHeartbeat(queue: string, { path }: Place): Promise<void> {
     const heartbeat = this.#zk.multi().setData(path, null).setData(queue, null);
     const results = await heartbeat.commit(SEND_ONCE).catch(ignoring(NoAuthError));
@@ -309,7 +305,7 @@ export class Ticket {
     const zk = this.#zk;
     const { path, schedule } = place;
     const nowMs = (): number => zk.environment.clock.monotonicMs();
-    if (place.isFar && !this.#hasSeenOlderClient && this.#history.evictions < MAX_EVICTIONS) {
+    if (place.isFar && this.#history.evictions < MAX_EVICTIONS) {
       if (schedule.next(nowMs()) === "read") schedule.noteQueue(await zk.exists(queue, SEND_ONCE), nowMs());
       if (schedule.next(nowMs()) !== "renew" || !this.#needsDeletion) return;
     }
