@@ -37,6 +37,7 @@ export {
   NotHeldError,
   RecipeClosedError,
   RecipeError,
+  UnrecoverableError,
 } from "./core/errors.ts";
 export type { JournalOptions } from "./core/journal.ts";
 export { AtomicLong } from "./counters/atomic-long.ts";

@@ -6,7 +6,7 @@ import { NoNodeError } from "@vivarium/client";
 import { ADVICE, registerErrors } from "@vivarium/client/internal";
 
 /**
- * The base class of all recipe errors.
+ * The base class of all errors that recipes define and throw.
  *
  * @example
  * try {
@@ -148,4 +148,32 @@ export class RecipeClosedError extends RecipeError {
   }
 }
 
-registerErrors({ RecipeError, NotHeldError, EvictedError, ForeignNodeError, MissingChrootError, RecipeClosedError });
+/**
+ * Fails a queue's item without a retry. If a job throws it or passes it to `item.fail`, the item becomes a dead letter,
+ * whatever `maxAttempts` is. A subclass has the same effect, but an error that only has it as its `cause` does not.
+ *
+ * @example
+ * await new Queue(zk, "/queues/mail", { codec: text }).run((address) => {
+ *   if (!address.includes("@")) throw new UnrecoverableError(`invalid address: ${address}`);
+ * });
+ */
+export class UnrecoverableError extends Error {
+  /** The name of the error's class. */
+  override readonly name: string;
+
+  /** Creates the error. The dead letter stores `message` and `options.cause`. */
+  constructor(message?: string, options?: ErrorOptions) {
+    super(message, options);
+    this.name = new.target.name;
+  }
+}
+
+registerErrors({
+  RecipeError,
+  NotHeldError,
+  EvictedError,
+  ForeignNodeError,
+  MissingChrootError,
+  RecipeClosedError,
+  UnrecoverableError,
+});

@@ -216,13 +216,15 @@ export abstract class BaseQueue<T> {
   /**
    * Takes items and runs `work` on each until `signal` is aborted, and then waits for the running jobs.
    *
-   * An item is removed when `work` succeeds. If `work` throws, or the worker's process crashes, the item is retried with
-   * exponential backoff, and becomes a dead letter after `maxAttempts` failures. An entry that cannot be decoded becomes
-   * a dead letter immediately. The worker reports these errors to the queue's `onError` and continues.
+   * An item is removed when `work` succeeds. If `work` throws or exceeds `jobTimeoutMs`, or the worker's process crashes,
+   * the item is retried with exponential backoff, and becomes a dead letter after `maxAttempts` failures. It becomes one
+   * immediately if `work` throws an `UnrecoverableError`, or if it cannot be decoded. The worker reports these errors to
+   * the queue's `onError` and continues.
    *
-   * After two crashes, or after one if only its last attempt is left, an item runs alone: the worker first lets its other
-   * jobs finish. A job that kills its process thus takes no other item to the dead letters, unless `maxAttempts` is 1.
-   * @param work Its `stop` is aborted when the item's lock is lost, or when `run` ends before the job.
+   * After two crashes, or after one if only its last attempt is left, an item runs alone. It waits up to 30 s for the
+   * client's other jobs, and new jobs wait up to 30 s for it. Within these limits, a job that kills its process takes no
+   * other item to the dead letters, unless `maxAttempts` is 1.
+   * @param work Its `stop` is aborted when the item's lock is lost, after `jobTimeoutMs`, or when `run` ends before the job.
    * @throws RequestTimeoutError after `timeoutMs`
    * @throws SessionExpiredError, NoAuthError, ForeignNodeError or MissingChrootError if the queue cannot be used
    */

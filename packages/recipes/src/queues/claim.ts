@@ -31,7 +31,7 @@ import { LockHandle } from "../locking/index.ts";
 import { createDeadLetter } from "./dead-letters.ts";
 import type { Entry } from "./entry-names.ts";
 import { aclForMove, type EntryStore, readNode } from "./entry-store.ts";
-import { describeFailure, type FailureDescription } from "./failure-description.ts";
+import { describeFailure, type FailureDescription, isUnrecoverable } from "./failure-description.ts";
 
 /** The data version of the locks of this library. Curator and kazoo leave theirs at 0. */
 const LOCK_VERSION = 1;
@@ -93,7 +93,7 @@ const isRefusedForSize = (error: unknown): boolean =>
  *
  * Taking an entry makes its version odd, and releasing it makes the version even. An unlocked entry with an odd version
  * was thus abandoned by a consumer that crashed, or that a quota kept from recording a failure. One write by another
- * client looks the same. Any other mark would add writes to every job, and miss the crashes of earlier releases.
+ * client looks the same. Any other mark would add writes to every job.
  *
  * A queue must be able to drain at a hard quota. The servers check each operation against the usage before its
  * transaction, so one free node is enough for all nodes of a claim, and a claim without data passes any byte limit.
@@ -104,6 +104,10 @@ export class Claim<T> {
   #isEnded = false;
   /** The number of writes that may have ended the claim: they are in flight, or their outcome is unknown. */
   #possibleEnds = 0;
+  /** The writes in progress that would end the claim. */
+  readonly #pendingEnds = new Set<Promise<void>>();
+  /** The error for the job's writes after its timeout. The worker still holds the lock, to record the failure. */
+  #lateWriteError: NotHeldError | undefined;
   /** Why the work on the entry should stop, apart from a loss that the lock has detected itself. */
   #cancellation: Error | undefined;
   #controller: AbortController | undefined;
@@ -196,7 +200,11 @@ export class Claim<T> {
   }
 
   get isHeld(): boolean {
-    return this.#possibleEnds === 0 && this.#lock.isHeld;
+    return this.#possibleEnds === 0 && !this.hasTimedOut && this.#lock.isHeld;
+  }
+
+  get hasTimedOut(): boolean {
+    return this.#lateWriteError !== undefined;
   }
 
   /** Whether there is a reason to believe that the claim is over. Unlike `isHeld`, this ignores a jump of the clock. */
@@ -204,7 +212,7 @@ export class Claim<T> {
     return this.#possibleEnds > 0 || this.#lock.hasEnded;
   }
 
-  /** Aborted when the lock is lost or the claim is cancelled. It is created on first use, because it needs a watch. */
+  /** Aborted on a loss of the lock, a cancellation or a timeout. It is created on first use, because it needs a watch. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       const controller = new AbortController();
@@ -239,9 +247,28 @@ export class Claim<T> {
 
   /** Aborts `signal` and releases the entry. */
   cancel(reason: Error): Promise<void> {
+    this.#abort(reason);
+    return this.release();
+  }
+
+  /**
+   * Aborts `signal` and takes the entry away from its job, but keeps the lock. Resolves once the job's earlier writes have
+   * settled, so that `isEnded` shows whether one of them has succeeded.
+   */
+  async timeOut(reason: Error): Promise<void> {
+    this.#lateWriteError = new NotHeldError(this.nodes.lockPath, "released");
+    this.#abort(reason);
+    await Promise.allSettled(this.#pendingEnds);
+  }
+
+  /** @throws NotHeldError after `timeOut` */
+  assertInTime(): void {
+    if (this.#lateWriteError !== undefined) throw this.#lateWriteError;
+  }
+
+  #abort(reason: Error): void {
     this.#cancellation ??= reason;
     this.#controller?.abort(reason);
-    return this.release();
   }
 
   /** Leaves a failure to a later claim, because a quota has no capacity for its record. The caller must release the entry. */
@@ -262,7 +289,12 @@ export class Claim<T> {
    * @throws NotHeldError, or the error of the failing operation
    */
   done(deadline: Deadline, build?: (tx: Transaction) => void): Promise<void> {
-    return this.#end(() => this.#commit(deadline, build, { freesCapacity: true }));
+    const buildInTime = (tx: Transaction): void => {
+      // The job can time out while the transaction waits to be sent or resent.
+      this.assertInTime();
+      build?.(tx);
+    };
+    return this.#end(() => this.#commit(deadline, buildInTime, { freesCapacity: true }));
   }
 
   /**
@@ -312,7 +344,9 @@ export class Claim<T> {
   #recordFailure(error: unknown, failures: number, ending: "error" | "crash", deadline: Deadline): Promise<void> {
     const { store, entry, body } = this.nodes;
     const { settings } = store;
-    if (failures >= settings.maxAttempts) return this.moveToDeadLetters(error, failures, deadline);
+    if (failures >= settings.maxAttempts || isUnrecoverable(error)) {
+      return this.moveToDeadLetters(error, failures, deadline);
+    }
     // A job that throws has not killed its worker, so it need not run alone again before its last attempt.
     const crashes = ending === "crash" ? entry.crashes + 1 : Math.min(entry.crashes, 1);
     return this.#move(deadline, async (acl) => {
@@ -348,8 +382,18 @@ export class Claim<T> {
     return this.#end(async () => write(await aclForMove(store.settings, entryPath, deadline)));
   }
 
-  /** Ends the claim through `write`. If the lock turns out to be lost, whatever remains of it is released. */
   async #end(write: () => Promise<void>): Promise<void> {
+    const ending = this.#endIn(write);
+    this.#pendingEnds.add(ending);
+    try {
+      await ending;
+    } finally {
+      this.#pendingEnds.delete(ending);
+    }
+  }
+
+  /** Ends the claim through `write`. If the lock turns out to be lost, whatever remains of it is released. */
+  async #endIn(write: () => Promise<void>): Promise<void> {
     this.#possibleEnds++;
     try {
       await this.#lock.releaseIn(write).catch((error) => {
@@ -360,7 +404,7 @@ export class Claim<T> {
       this.#isEnded = true;
     } catch (error) {
       if (!(error instanceof RequestError && error.mayHaveHappened)) this.#possibleEnds--;
-      if (this.isOwnLoss(error) && !this.#isEnded) {
+      if (this.isOwnLoss(error) && error !== this.#lateWriteError && !this.#isEnded) {
         cleanUpInBackground(this.nodes.store.settings, this.cancel(error as NotHeldError));
       }
       throw error;

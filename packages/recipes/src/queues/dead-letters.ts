@@ -18,7 +18,7 @@ import { readNode } from "./entry-store.ts";
 import { type FailureDescription, limitDetails, MAX_ERROR_LENGTH } from "./failure-description.ts";
 import { checkValue, type QueueSettings } from "./queue-options.ts";
 
-/** An item that was removed from its queue because it failed `maxAttempts` times or could not be decoded. */
+/** An item that failed `maxAttempts` times or with an `UnrecoverableError`, or that could not be decoded. */
 export interface DeadLetter<T> {
   /** Identifies the dead letter in `redrive` and `deleteDeadLetter`. */
   readonly name: string;
@@ -77,7 +77,7 @@ interface Failure {
 
 /** Curator does not limit ids. A dead letter drops an id that is longer. */
 const MAX_ID_LENGTH = 1000;
-/** It holds the longest description and, twice, the longest id. Earlier releases reject a longer header. */
+/** It holds the longest description and, twice, the longest id. */
 const MAX_HEADER_BYTES = 20_000;
 
 const isInteger = (value: unknown): value is number => Number.isSafeInteger(value);

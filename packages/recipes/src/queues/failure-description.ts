@@ -1,5 +1,6 @@
 /** Turns whatever a job has thrown into the bounded texts that a dead letter stores. */
 import { inspect, types } from "node:util";
+import { UnrecoverableError } from "../core/errors.ts";
 
 /** The optional part of a {@link FailureDescription}. */
 export interface FailureDetails {
@@ -31,6 +32,11 @@ export function describeFailure(error: unknown): FailureDescription {
     error: summaryOf(error).slice(0, MAX_ERROR_LENGTH),
     ...limitDetails(lines.join("\n"), stackOf(error)),
   };
+}
+
+/** Whether a job's error rules out a retry. It never throws either. */
+export function isUnrecoverable(error: unknown): boolean {
+  return tryRead(() => error instanceof UnrecoverableError) === true;
 }
 
 /** Applies the size limits, and omits a value that is empty or not a string. */

@@ -106,9 +106,9 @@ async function supervise(context: TestContext, queues: BaseQueue<string>[], work
 }
 
 /** Crashes a worker while it runs these values, and waits until they are due again. */
-async function interrupt(context: TestContext, values: readonly string[], times: number, path = "/q") {
-  const queue = await fill(context, values, path);
-  const workload = { paths: [path], concurrency: values.length, durationMs: () => MINUTE_MS };
+async function interrupt(context: TestContext, values: readonly string[], times: number, open: Open = KINDS.Queue) {
+  const queue = await fill(context, values, "/q", open);
+  const workload = { open, concurrency: values.length, durationMs: () => MINUTE_MS };
   for (let crashes = 0; crashes < times; crashes++) {
     const process = await startProcess(context, workload);
     await context.advance(2000);
@@ -185,11 +185,16 @@ recipeTest("a job that throws instead of crashing again no longer runs alone", a
   assert.deepEqual([...(jobs[0]?.neighbours ?? [])], ["job"]);
 });
 
-recipeTest("the name of an entry that has crashed is valid for earlier releases", async (context) => {
-  await interrupt(context, ["suspect"], 2);
-  const [name = ""] = (await context.zk.getChildren("/q")).children;
-  assert.equal(Number(/^queue-\|suspect\|retry-(\d+)-\d+-\d{10}$/.exec(name)?.[1]), 2);
-});
+recipeTest(
+  "the name of an entry has its failures, due time and crashes before the sequence number",
+  async (context) => {
+    const queue = await interrupt(context, ["suspect"], 2);
+    const names = async () => (await context.zk.getChildren("/q")).children.join();
+    assert.match(await names(), /^queue-\|suspect\|retry-2-\d{13}-2-\d{10}$/);
+    await (await context.server.advanceUntil(queue.take())).fail(new Error("no"));
+    assert.match(await names(), /^queue-\|suspect\|retry-3-\d{13}-1-\d{10}$/);
+  },
+);
 
 /** Starts a process in which "suspect" waits to run alone, behind a job that takes an hour. */
 async function blockSuspect(context: TestContext) {
@@ -222,44 +227,52 @@ recipeTest("a worker continues at once when another takes the item that it was w
   await process.stop();
 });
 
-recipeTest("a long job stalls its worker only once, and the item runs alone after it", async (context) => {
-  const { process, started } = await blockSuspect(context);
-  await context.advance(MINUTE_MS);
-  for (const value of numbered("later", 10)) {
-    await fill(context, [value]);
-    await context.advance(7000);
-    assert.equal(started().at(-1), value);
+for (const [kind, open] of Object.entries(KINDS)) {
+  for (const [title, suspects, others, paths] of [
+    ["a hung job that runs alone", ["hung"], [], ["/q"]],
+    ["three hung jobs that run alone", numbered("hung", 3), [], ["/q"]],
+    ["a hung job before one that runs alone", ["suspect"], ["hung"], ["/q"]],
+    ["hung jobs of both kinds", ["hung0"], ["hung1", "hung2"], ["/q"]],
+    ["a hung job that runs alone in another queue", ["hung"], [], ["/q", "/other"]],
+    ["a hung job in another queue before one that runs alone", ["suspect"], ["hung"], ["/q", "/other"]],
+  ] as const) {
+    recipeTest(`${kind}, ${title}: the worker stalls once, for 30 s at each turn`, async (context) => {
+      const path = paths.at(-1);
+      await interrupt(context, suspects, 2, open);
+      await fill(context, others, path, open);
+      const durationMs = (value: string) => (value.startsWith("hung") ? 1000 * MINUTE_MS : 100);
+      const process = await startProcess(context, { open, paths, durationMs });
+      await context.advance(5000);
+      await fill(context, ["first"], path, open);
+      await context.advance(30_000 * (suspects.length + Math.min(others.length, 1)) + 1000);
+      const started = () => process.jobs.map(({ value }) => value);
+      assert.deepEqual(started().sort(), [...suspects, ...others, "first"].sort());
+      for (const value of numbered("later", 3)) {
+        await fill(context, [value], path, open);
+        await context.advance(200);
+        assert.equal(started().at(-1), value);
+      }
+      await process.stop();
+    });
   }
-  await context.advance(60 * MINUTE_MS);
-  assert.deepEqual([started().at(-1), process.jobs.at(-1)?.neighbours.size], ["suspect", 0]);
-  await process.stop();
+}
+
+recipeTest("a job that crashes after 29 s takes no other job to the dead letters", async (context) => {
+  const queue = await fill(context, ["poison", ...numbered("job", 3)]);
+  const durationMs = (value: string) => (isPoison(value) ? 29_000 : 29_900);
+  assert.deepEqual((await supervise(context, [queue], { maxAttempts: 3, durationMs })).dead, ["poison"]);
 });
 
-recipeTest("a stream of overlapping long jobs does not starve an item that must run alone", async (context) => {
-  await interrupt(context, ["suspect"], 2);
-  const process = await startProcess(context, { durationMs: () => 5 * MINUTE_MS });
-  for (const value of numbered("long", 15)) {
-    await fill(context, [value]);
-    await context.advance(2 * MINUTE_MS);
-  }
-  const suspect = process.jobs.find(({ value }) => value === "suspect");
-  assert.deepEqual([suspect?.hasFinished, suspect?.neighbours.size], [true, 0]);
-  await process.stop();
-});
-
-recipeTest("jobs of different queues wait for each other for only a minute", async (context) => {
-  await interrupt(context, ["suspect"], 2);
-  await fill(context, ["before"], "/other");
-  const process = await startProcess(context, { paths: ["/q", "/other"], durationMs: () => 60 * MINUTE_MS });
-  await context.advance(1.5 * MINUTE_MS);
-  await fill(context, ["after"], "/other");
-  await fill(context, ["same queue"]);
-  await context.advance(5 * MINUTE_MS);
-  assert.deepEqual(
-    process.jobs.map(({ value }) => value),
-    ["before", "suspect", "after"],
-  );
-  await process.stop();
+recipeTest("a job that runs alone and times out does not delay the next job", async (context) => {
+  const queue = await interrupt(context, ["suspect"], 2);
+  await context.advance(5000);
+  const jobs: string[] = [];
+  const hang = (value: string) => new Promise(() => jobs.push(value));
+  const running = assert.rejects(queue.run(hang, { concurrency: 2, jobTimeoutMs: 1000, timeoutMs: 1500 }));
+  await context.advance(100);
+  await fill(context, ["job"]);
+  await context.server.advanceUntil(running);
+  assert.deepEqual(jobs, ["suspect", "job"]);
 });
 
 recipeTest("a worker that ends before its job does not block the next worker", async (context) => {

@@ -37,15 +37,15 @@ export class QueueItem<T> implements AsyncDisposable {
 
   /**
    * Aborted when the work on the item should stop, because another consumer can take it: with a `NotHeldError` when the
-   * lock is lost, or with a `RecipeError` when `run` ends before the job.
+   * lock is lost, or with a `RecipeError` after `jobTimeoutMs` or when `run` ends before the job.
    */
   get signal(): AbortSignal {
     return this.#claim.signal;
   }
 
   /**
-   * False when the lock is lost, and as soon as `done`, `fail`, `requeue` or `release` is called. It becomes true again
-   * if one of the first three rejects without `mayHaveHappened`, and the lock is not lost.
+   * False when the lock is lost or the job has timed out, and as soon as `done`, `fail`, `requeue` or `release` is called.
+   * It becomes true again if one of the first three rejects without `mayHaveHappened`, and the item is still held.
    */
   get isHeld(): boolean {
     return this.#claim.isHeld;
@@ -53,7 +53,7 @@ export class QueueItem<T> implements AsyncDisposable {
 
   /**
    * Removes the item from the queue. Like `guard` of a lock, it stops waiting when the lock is lost.
-   * @throws NotHeldError if the lock was lost; nothing is written
+   * @throws NotHeldError if the lock was lost or the job has timed out; nothing is written
    * @throws AbortError, RequestTimeoutError or SessionExpiredError; see their `mayHaveHappened`
    */
   done(options?: WaitOptions): Promise<void>;
@@ -61,7 +61,7 @@ export class QueueItem<T> implements AsyncDisposable {
    * Removes the item from the queue, and applies the writes of `build` in the same transaction. They are thus applied
    * exactly once per item.
    * @param build Adds the writes synchronously. It is called again if the transaction has to be resent.
-   * @throws NotHeldError if the lock was lost; nothing is written
+   * @throws NotHeldError if the lock was lost or the job has timed out; nothing is written
    * @throws The error of the failing operation otherwise. The item is then still held.
    */
   done(build: ((tx: Transaction) => unknown) | undefined, options?: WaitOptions): Promise<void>;
@@ -80,7 +80,7 @@ export class QueueItem<T> implements AsyncDisposable {
 
   /**
    * Records a failed attempt. The item becomes available again after a backoff, or becomes a dead letter with this error
-   * if it has failed `maxAttempts` times.
+   * if it has failed `maxAttempts` times or the error is an `UnrecoverableError`.
    * @throws QuotaExceededError if a quota leaves no capacity for the new node. The item is then still held.
    * @throws The same errors as `done`.
    */
@@ -98,11 +98,14 @@ export class QueueItem<T> implements AsyncDisposable {
 
   /**
    * Unlocks the item and leaves it at its position in the queue, without counting a failed attempt. It is safe to call
-   * repeatedly, after `done` and after a loss. During an outage it waits no longer than the session lasts.
+   * repeatedly, and after `done`, a loss or a job timeout. During an outage it waits no longer than the session lasts.
    * @throws AbortError or RequestTimeoutError; the release continues in the background
    */
   release(options: WaitOptions = {}): Promise<void> {
-    return awaitCleanUp(this.#claim.nodes.store.settings, "release", options, () => this.#claim.release());
+    const claim = this.#claim;
+    // After a timeout, the worker needs the lock to record the failure.
+    const release = (): Promise<void> => (claim.hasTimedOut ? Promise.resolve() : claim.release());
+    return awaitCleanUp(claim.nodes.store.settings, "release", options, release);
   }
 
   /** Calls `release`, for use with `await using`. */
@@ -114,6 +117,7 @@ export class QueueItem<T> implements AsyncDisposable {
     const { zk } = this.#claim.nodes.store.settings;
     const context = { op, path: this.path };
     checkWaitOptions(options, context);
+    this.#claim.assertInTime();
     await untilLost(this.#claim.lostSignal, options.signal, (signal) =>
       withDeadline(zk, { signal, timeoutMs: options.timeoutMs }, context, work),
     );

@@ -1,7 +1,15 @@
 /** Checks the queues in a namespace that has reached its hard quota. */
 import assert from "node:assert/strict";
 import { QuotaExceededError, text, type ZooKeeper } from "@vivarium/client";
-import { type BaseQueue, DelayQueue, PriorityQueue, Queue, type QueueOptions, ShardedQueue } from "../index.ts";
+import {
+  type BaseQueue,
+  DelayQueue,
+  PriorityQueue,
+  Queue,
+  type QueueOptions,
+  ShardedQueue,
+  UnrecoverableError,
+} from "../index.ts";
 import { recipeTest, type TestContext } from "../testing/recipe-test.ts";
 
 const PATH = "/team/jobs";
@@ -129,6 +137,24 @@ for (const [name, open] of Object.entries(KINDS)) {
           const letters = (await queue.deadLetters()).map(({ value, attempts, error }) => [value, attempts, error]);
           assert.deepEqual(letters, [[FIRST, maxAttempts, "Error: invalid job"]]);
           assert.deepEqual(worker.jobs.sort(), maxAttempts === 1 ? ITEMS : [FIRST, ...ITEMS]);
+        },
+        ENFORCED,
+      );
+    }
+
+    for (const [problem, maxAttempts, fail, description] of [
+      ["times out", 1, () => new Promise(() => undefined), /timed out/],
+      ["is unrecoverable", 5, () => Promise.reject(new UnrecoverableError("no")), /^UnrecoverableError: no$/],
+    ] as const) {
+      recipeTest(
+        `${title}: a job that ${problem} becomes a dead letter after one attempt`,
+        async (context) => {
+          const { queue } = await fill(context, open, unit, free, { maxAttempts });
+          const running = queue.run((value) => value === FIRST && fail(), { jobTimeoutMs: 1000, timeoutMs: 30_000 });
+          await assert.rejects(context.server.advanceUntil(running), /still waiting/);
+          const [letter] = await queue.deadLetters();
+          assert.deepEqual([letter?.attempts, await queue.size()], [1, 0]);
+          assert.match(letter?.error ?? "", description);
         },
         ENFORCED,
       );

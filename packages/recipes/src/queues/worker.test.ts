@@ -10,6 +10,7 @@ import {
   type QueueRunOptions,
   RecipeError,
   ShardedQueue,
+  UnrecoverableError,
 } from "../index.ts";
 import { interruptedWriteTest, recipeTest, remainingEphemerals } from "../testing/recipe-test.ts";
 
@@ -95,6 +96,28 @@ for (const [name, open] of Object.entries(QUEUES)) {
     assert.deepEqual([item.value, item.id, item.attempt], ["poison", letters[0]?.id, 1]);
     await item.done();
   });
+}
+
+for (const [name, open] of Object.entries(QUEUES)) {
+  for (const how of ["throws", "fails with"]) {
+    recipeTest(`${name}: a job that ${how} an UnrecoverableError is not retried`, async ({ zk, advance }) => {
+      const [queue, put] = open(zk, () => undefined);
+      await put("poison");
+      const worker = startWorker(queue, (_, item) => {
+        const error = new UnrecoverableError("no such user", { cause: new RangeError("404") });
+        // Only the error itself counts, not its cause.
+        if (item.attempt === 1) throw new Error("wrapped", { cause: error });
+        return how === "throws" ? Promise.reject(error) : item.fail(error);
+      });
+      await advance(30_000);
+      await worker.stop();
+      const [letter] = await queue.deadLetters();
+      assert.deepEqual(
+        [worker.jobs, letter?.attempts, letter?.error, letter?.cause, await queue.size()],
+        [["poison 1", "poison 2"], 2, "UnrecoverableError: no such user", "RangeError: 404", 0],
+      );
+    });
+  }
 }
 
 recipeTest("a job that crashes its workers becomes a dead letter", async ({ server, zk, connect, advance }) => {

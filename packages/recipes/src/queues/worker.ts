@@ -1,4 +1,11 @@
-import { AbortError, NoAuthError, QuotaExceededError, RequestTimeoutError, type WaitOptions } from "@vivarium/client";
+import {
+  AbortError,
+  NoAuthError,
+  QuotaExceededError,
+  RequestTimeoutError,
+  type Timer,
+  type WaitOptions,
+} from "@vivarium/client";
 import {
   checkWaitOptions,
   Deadline,
@@ -37,6 +44,13 @@ export interface QueueRunOptions extends WaitOptions {
    * `stop` signal is aborted, their items are released, and `run` resolves. Default 30,000.
    */
   drainTimeoutMs?: number | undefined;
+  /**
+   * How long one attempt may take, including the decoding of its value, in milliseconds (more than 0). After that, its
+   * `stop` signal is aborted with a `RecipeError`, the attempt counts as failed, and the worker takes the next item.
+   * A `done` that was already sent can still succeed, and a later one rejects with a `NotHeldError`. A job that ignores
+   * `stop` keeps running, so it can exceed `concurrency` and overlap its retry. Default: no limit.
+   */
+  jobTimeoutMs?: number | undefined;
 }
 
 export type Work<T> = (value: T, item: QueueItem<T>, stop: AbortSignal) => unknown;
@@ -46,10 +60,14 @@ export type Acquire<T> = typeof Claim.acquire<T>;
 
 type Take<T> = (deadline: Deadline, acquire: Acquire<T>) => Promise<Claim<T>>;
 
+/** The write that records the outcome of an attempt, or null if none is needed. */
+type OutcomeWrite = (() => Promise<void>) | null;
+
 const RUN_OPTIONS: OptionNames<QueueRunOptions> = {
   ...WAIT_OPTIONS,
   concurrency: true,
   drainTimeoutMs: true,
+  jobTimeoutMs: true,
 };
 
 /** One call of a queue's `run`: `concurrency` loops that each take an item, run the job and record its outcome. */
@@ -60,6 +78,8 @@ export class Worker<T> {
   readonly #take: Take<T>;
   readonly #work: Work<T>;
   readonly #options: QueueRunOptions;
+  readonly #jobTimeoutMs: number;
+  readonly #jobTimers = new Set<Timer>();
   /** The claims in progress, each with its item once the job has started. */
   readonly #running = new Map<Claim<T>, QueueItem<T> | null>();
   /** For each claim, the function that ends its admission by {@link Isolation}. */
@@ -78,12 +98,15 @@ export class Worker<T> {
   ) {
     checkFunction("run: work", work);
     checkWaitOptions(options, { op: "run", path: settings.path, optionNames: RUN_OPTIONS });
-    const { concurrency = 1, drainTimeoutMs = 0 } = options;
+    const { concurrency = 1, drainTimeoutMs = 0, jobTimeoutMs = Number.POSITIVE_INFINITY } = options;
     const isCount = Number.isSafeInteger(concurrency) && concurrency > 0;
     checkValue("run: concurrency", concurrency, isCount, "an integer of 1 or more, as in { concurrency: 4 }");
     const isDuration = typeof drainTimeoutMs === "number" && drainTimeoutMs >= 0;
     checkValue("run: drainTimeoutMs", drainTimeoutMs, isDuration, "0 or more milliseconds");
+    const isTimeout = typeof jobTimeoutMs === "number" && jobTimeoutMs > 0;
+    checkValue("run: jobTimeoutMs", jobTimeoutMs, isTimeout, "more than 0 milliseconds, or undefined for no limit");
     this.concurrency = concurrency;
+    this.#jobTimeoutMs = jobTimeoutMs;
     this.#settings = settings;
     this.#isolation = isolation;
     this.#take = take;
@@ -104,6 +127,7 @@ export class Worker<T> {
       timeout.stop();
       stop.abort();
       this.#hasEnded = true;
+      for (const timer of this.#jobTimers) timer.cancel();
       // A job that ignores its `stop` signal must not block other workers.
       for (const leave of this.#admissions.values()) leave();
       await this.#cancelJobs();
@@ -193,34 +217,68 @@ export class Worker<T> {
       if (recordOutcome !== null) await retry(zk, recordOutcome, { onUnknownOutcome: "throw" });
     } catch (error) {
       if (!(claim.isOwnLoss(error) || isTransient(zk, error))) throw error;
+      // The timeout was already reported. The lock may be gone only because a `done` with an unknown outcome succeeded.
+      if (claim.hasTimedOut && claim.isOwnLoss(error)) return;
       if (!this.#hasEnded) this.#report(error, this.#running.get(claim) ?? null);
     }
   }
 
-  /** Runs the job, if the entry allows it. Returns the write that records the outcome, or null if none is needed. */
-  async #attempt(claim: Claim<T>, deadline: Deadline): Promise<(() => Promise<void>) | null> {
-    const { body, entryPath, wasAbandoned } = claim.nodes;
+  /** Runs the job, if the entry allows it. */
+  async #attempt(claim: Claim<T>, deadline: Deadline): Promise<OutcomeWrite> {
+    const { entryPath, wasAbandoned } = claim.nodes;
     if (wasAbandoned) {
       // The failure is stored before the job runs again, because the job itself may be what crashes its workers.
       const error = claim.previousError();
       if (this.#settings.skipped.failureOf(entryPath) === undefined) this.#report(error, null);
       return () => this.#record(claim, error, claim.failPrevious(deadline));
     }
+    if (this.#jobTimeoutMs === Number.POSITIVE_INFINITY) return await this.#runJob(claim, deadline);
+    const { clock } = this.#settings.zk.environment;
+    return new Promise((resolve, reject) => {
+      const onTimeout = (): void => {
+        this.#jobTimers.delete(timer);
+        resolve(this.#timeOut(claim, deadline));
+      };
+      // The timer must not keep the process alive after the client is closed.
+      const timer = clock.setTimer(this.#jobTimeoutMs, onTimeout, { background: true });
+      this.#jobTimers.add(timer);
+      this.#runJob(claim, deadline)
+        .finally(() => {
+          timer.cancel();
+          this.#jobTimers.delete(timer);
+        })
+        .then(resolve, reject);
+    });
+  }
+
+  /** Abandons a job. Its attempt fails, unless the job has ended the claim itself. */
+  async #timeOut(claim: Claim<T>, deadline: Deadline): Promise<OutcomeWrite> {
+    const problem = `the job timed out after ${this.#jobTimeoutMs} ms; if it needs longer, raise jobTimeoutMs`;
+    const error = new RecipeError(claim.nodes.entryPath, problem);
+    await claim.timeOut(error);
+    if (claim.isEnded && !claim.lostSignal.aborted) return null;
+    this.#report(error, this.#running.get(claim) ?? null);
+    return () => this.#record(claim, error, claim.fail(error, deadline));
+  }
+
+  /** Decodes the value and runs the job. After a timeout, it starts and reports nothing, and its result is ignored. */
+  async #runJob(claim: Claim<T>, deadline: Deadline): Promise<OutcomeWrite> {
+    const { body, entryPath } = claim.nodes;
     let item: QueueItem<T>;
     try {
       item = new QueueItem(await this.#settings.decode(body, entryPath), claim);
     } catch (error) {
-      this.#report(error, null);
+      if (!claim.hasTimedOut) this.#report(error, null);
       return () => this.#record(claim, error, claim.moveToDeadLetters(error, claim.attempt, deadline));
     }
-    if (claim.isEnded) return null;
+    if (claim.isEnded || claim.hasTimedOut) return null;
     this.#running.set(claim, item);
     const outcome = await runTask(
       this.#sourceFor(item),
       describeFailure(item),
       () => this.#work(item.value, item, item.signal),
       // A cancelled job was already reported.
-      (error) => this.#hasEnded && isCancellation(error, claim.signal, claim.nodes.lockPath),
+      (error) => claim.hasTimedOut || (this.#hasEnded && isCancellation(error, claim.signal, claim.nodes.lockPath)),
     );
     if (claim.isEnded || outcome.type === "stopped") return null;
     if (outcome.type !== "failed") return () => claim.acknowledge();

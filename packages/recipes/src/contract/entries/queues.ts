@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { text, type WaitOptions } from "@vivarium/client";
-import { DelayQueue, PriorityQueue, Queue, ShardedQueue } from "../../index.ts";
+import { untilAborted } from "../../core/abort.ts";
+import { DelayQueue, PriorityQueue, Queue, type QueueItem, ShardedQueue, UnrecoverableError } from "../../index.ts";
 import type { BaseQueue } from "../../queues/base-queue.ts";
 import { type AnyEntry, type Context, cleanUp, defineEntry, type Entry, loop } from "../entry.ts";
 import { PARENT } from "../scenario.ts";
-import type { BusyContext } from "../sweep/busy-context.ts";
+import { type BusyContext, RECEIPTS } from "../sweep/busy-context.ts";
 
 const codec = text;
 
@@ -89,6 +90,24 @@ function queueEntry<Recipe extends BaseQueue<string>>(
           worker.keepRunning("run", () => worker.recipe.run(job, { signal }));
         }
       },
+      "run with failing jobs"(context) {
+        const { signal, require, atEnd, server } = context;
+        // No job succeeds, so each item must remain as an entry or a dead letter.
+        keepProducing(context, put, new Set());
+        let jobs = 0;
+        for (const worker of context.workers) {
+          const worked = worker.progress("the job");
+          const job = async (_: string, item: QueueItem<string>, stop: AbortSignal): Promise<void> => {
+            worked();
+            if (jobs++ % 2 === 0) throw new UnrecoverableError("invalid job");
+            await untilAborted(stop);
+            const receipt = `${RECEIPTS}/${context.nextToken()}`;
+            atEnd(() => require(server.node(receipt) === undefined, "a done was applied after its job was stopped"));
+            await item.done((tx) => tx.create(receipt));
+          };
+          worker.keepRunning("run", () => worker.recipe.run(job, { signal, jobTimeoutMs: 500 }));
+        }
+      },
       take(context) {
         const { wait, writeReceipt, require, atEnd, server } = context;
         const delivered = new Set<string>();
@@ -169,6 +188,9 @@ const queue = queueEntry<Queue<string>>((queue, options, value = "job") => queue
     "an id in kazoo's format": (_, { create }) => create({ format: "kazoo" }).put("job", { id: "17" }),
     "dead letters among the entries": (_, { create, path }) => create({ deadLetterPath: `${path}/dead` }),
     "no concurrency": (queue) => queue.run(() => undefined, { concurrency: 0 }),
+    "a job timeout of 0": (queue) => queue.run(() => undefined, { jobTimeoutMs: 0 }),
+    "a job timeout that is NaN": (queue) => queue.run(() => undefined, { jobTimeoutMs: Number.NaN }),
+    "a job timeout that is a string": (queue) => queue.run(() => undefined, { jobTimeoutMs: "5000" as never }),
     "a path as the name of a dead letter": (queue) => queue.redrive("../other"),
   },
 });
