@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { type DataCodec, text } from "@vivarium/client";
+import { ObservedClient } from "../contract/observed-client.ts";
 import { pause, untilAborted } from "../core/abort.ts";
 import { NotHeldError, Queue, type QueueItem, type QueueOptions, type QueueRunOptions, RecipeError } from "../index.ts";
 import { interruptedWriteTest, recipeTest, type TestContext } from "../testing/recipe-test.ts";
@@ -195,13 +196,14 @@ for (const [title, job] of [
   ["has returned", () => undefined],
   ["has outlasted its worker", hang],
 ] as const) {
-  recipeTest(`a job that ${title} does not time out later`, async (context) => {
-    const { items, stop } = await start(context, job);
+  recipeTest(`a job that ${title} leaves no timer`, async (context) => {
+    const client = new ObservedClient(1000);
+    await client.connect(context.server, {});
+    const { stop } = await start({ ...context, zk: client.zk }, job);
     await stop();
-    const { reason } = items[0]?.signal ?? assert.fail("no job");
-    await context.advance(2 * TIMEOUT_MS);
-    assert.equal(items[0]?.signal.reason, reason);
-    assert.doesNotMatch(String(reason), TIMED_OUT);
+    await client.zk.close();
+    await context.advance();
+    assert.equal(client.timers, 0);
   });
 }
 
