@@ -37,6 +37,7 @@ export {
   NotHeldError,
   RecipeClosedError,
   RecipeError,
+  UnrecoverableError,
 } from "./core/errors.ts";
 export type { JournalOptions } from "./core/journal.ts";
 export type { TransactionCallback, TransactionResults } from "./core/transaction-callback.ts";
