@@ -1,4 +1,4 @@
-import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import type { DataCodec, WaitOptions, ZooKeeper } from "@vivarium/client";
 import {
   checkOptions,
   NO_TIMEOUT,
@@ -11,7 +11,7 @@ import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { RecipeError } from "../core/errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, type JournalOptions } from "../core/journal.ts";
 import { until, type WatchingReader } from "../core/until.ts";
-import { AtomicLong } from "../counters/atomic-long.ts";
+import { AtomicValue } from "../counters/atomic-value.ts";
 import { decimal } from "../counters/numbers.ts";
 
 /**
@@ -21,7 +21,10 @@ import { decimal } from "../counters/numbers.ts";
  * @experimental
  */
 export interface CountdownLatchOptions extends JournalOptions {
-  /** The initial count, an integer of 1 or more. The value of the first process that counts down applies to all. */
+  /**
+   * The initial count, an integer of 1 or more. The first `countDown` stores it. From then on, the methods of a latch with
+   * another count reject with a `RecipeError`.
+   */
   count: number;
 }
 
@@ -52,9 +55,23 @@ export class LatchDeletedError extends RecipeError {
 
 registerErrors({ LatchDeletedError });
 
+/** Stores the remaining and the initial count. A bare number, as an operator may write it, suits every initial count. */
+function countCodec(count: number): DataCodec<number> {
+  return {
+    encode: (remaining) => `${remaining} of ${count}`,
+    decode: (data, path) => {
+      const [, remaining, initial] = /^(\d+) of (\d+)$/.exec(data?.toString("latin1") ?? "") ?? [];
+      if (remaining === undefined) return decimal.decode(data, path);
+      if (Number(initial) === count) return Number(remaining);
+      const problem = `${path} counts down from ${initial}, but this latch was created with ${count}`;
+      throw new RecipeError(path, `${problem}: use the same count everywhere, or a new path for the new count`);
+    },
+  };
+}
+
 /**
- * A distributed countdown latch. Waiters block until the count reaches zero. The node stores the remaining count as
- * decimal digits.
+ * A distributed countdown latch. Waiters block until the count reaches zero. The node stores the remaining and the
+ * initial count as text, such as "2 of 3".
  *
  * Experimental: it can change in a minor release; see docs/reference/versioning.md.
  * @experimental
@@ -66,7 +83,8 @@ registerErrors({ LatchDeletedError });
  */
 export class CountdownLatch {
   readonly #zk: ZooKeeper;
-  readonly #remaining: AtomicLong;
+  readonly #codec: DataCodec<number>;
+  readonly #remaining: AtomicValue<number>;
 
   /**
    * Sends no request.
@@ -82,7 +100,8 @@ export class CountdownLatch {
       throw new TypeError(`CountdownLatch: count is ${describeValue(count)}; expected ${expected}`);
     }
     this.#zk = zk;
-    this.#remaining = new AtomicLong(zk, path, { format: "kazoo", initial: count, ...journalOptions });
+    this.#codec = countCodec(count);
+    this.#remaining = new AtomicValue(zk, path, { codec: this.#codec, initial: count, ...journalOptions });
   }
 
   /** The path of the latch node. */
@@ -136,7 +155,7 @@ export class CountdownLatch {
       if (node?.stat.czxid !== czxid || (node === null && wasCreated)) throw new LatchDeletedError(path);
       // As in `remaining`, an empty node stands for the initial count.
       if (!node?.data?.length) return undefined;
-      return (await decimal.decode(node.data, path)) <= 0 ? true : undefined;
+      return (await this.#codec.decode(node.data, path)) <= 0 ? true : undefined;
     };
     await withDeadline(zk, options, { op: "wait", path }, (deadline) => until(zk, deadline, isOpen));
   }

@@ -10,7 +10,7 @@ import {
 } from "@vivarium/client/internal";
 import { withStop } from "../core/abort.ts";
 import { checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
-import { EvictedError, NotHeldError } from "../core/errors.ts";
+import { EvictedError, NotHeldError, RecipeError } from "../core/errors.ts";
 import { until } from "../core/until.ts";
 import {
   checkLockOptions,
@@ -27,9 +27,15 @@ import { BarrierMembership, type Round } from "./barrier-membership.ts";
 
 export const MEMBER_NAMES = new NodeNames({ curator: { member: "member-" } });
 
+/** Returns the `members` option of a member, which is the label in its name. */
+const sizeOf = ({ name }: Member): number => Number(/-of-(\d+)-member-/.exec(name)?.[1]);
+
 /** Options for {@link DoubleBarrier}. */
 export interface DoubleBarrierOptions extends Omit<LockOptions, "format"> {
-  /** The number of members in a round, at least 1. All processes must use the same value. */
+  /**
+   * The number of members in a round, at least 1. `enter` and `run` reject with a `RecipeError` if a member with another
+   * value is already waiting.
+   */
   members: number;
 }
 
@@ -46,10 +52,10 @@ const OPTIONS: OptionNames<DoubleBarrierOptions> = {
  * and `leave` blocks until all of them have left. The barrier can be reused for further rounds.
  *
  * ```text
- * /jobs/import   "_c_01f7c6de-…-member-0000000008"    data: the last member of the current round
- *   _c_6e3ac9b2-…-member-0000000007                   has entered
- *   _c_01f7c6de-…-member-0000000008                   has entered
- *   _c_99ab0c1f-…-member-0000000009                   waits for the next round
+ * /jobs/import   "_c_01f7c6de-…-of-2-member-0000000008"    data: the last member of the current round
+ *   _c_6e3ac9b2-…-of-2-member-0000000007                   has entered
+ *   _c_01f7c6de-…-of-2-member-0000000008                   has entered
+ *   _c_99ab0c1f-…-of-2-member-0000000009                   waits for the next round
  * ```
  *
  * Invariant: no member passes unless enough members were present at the same time. A round is therefore started by a
@@ -82,7 +88,7 @@ export class DoubleBarrier {
       const expected = "an integer of 1 or more, as in { members: 3 }";
       throw new TypeError(`${recipe}: members is ${describeValue(members)}; expected ${expected}`);
     }
-    this.#queue = new WaitQueue(zk, path, { names: MEMBER_NAMES, recipe, acl, onError });
+    this.#queue = new WaitQueue(zk, path, { names: MEMBER_NAMES, label: `of-${members}-`, recipe, acl, onError });
     this.#options = { ...options };
   }
 
@@ -90,6 +96,7 @@ export class DoubleBarrier {
    * Joins the barrier and waits for the other members. A caller that times out or aborts is no longer counted.
    * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError,
    *   MissingChrootError
+   * @throws RecipeError if a member with another value of `members` is already waiting
    */
   enter(options: WaitOptions = {}): Promise<BarrierMembership> {
     return this.#enter("enter", options);
@@ -155,13 +162,31 @@ export class DoubleBarrier {
         const last = MEMBER_NAMES.parse(barrierNode.data?.toString() ?? "");
         if (last !== undefined && compareSequence(ownNode, last) <= 0) return { last, czxid };
         const members = await queue.members(deadline);
-        const waiting = members.filter((member) => last === undefined || compareSequence(member, last) > 0);
+        const waiting = this.#agreeing(
+          members.filter((member) => last === undefined || compareSequence(member, last) > 0),
+          ownNode,
+        );
         if (waiting.length < this.#options.members) return undefined;
         // A caller that has given up must not start a round.
         deadline.check();
         await this.#startRound(waiting, version, deadline);
       }
     });
+  }
+
+  /**
+   * Returns the waiting members ahead of the first one that expects another size, because a round admits everyone up to
+   * its last member.
+   * @throws RecipeError if that one is ahead of this member. Otherwise it is the one that fails.
+   */
+  #agreeing(waiting: Member[], ownNode: OwnNode): Member[] {
+    const { members } = this.#options;
+    const other = waiting.sort(compareSequence).find((member) => sizeOf(member) !== members);
+    if (other === undefined) return waiting;
+    if (compareSequence(other, ownNode) > 0) return waiting.slice(0, waiting.indexOf(other));
+    const { path } = this.#queue;
+    const problem = `${path} is waiting for ${sizeOf(other)} members, but this barrier was created with ${members}`;
+    throw new RecipeError(path, `${problem}: use the same value everywhere, or a new path for the new value`);
   }
 
   /** Tries to start a round. The caller's next read shows whether this succeeded or lost a race. */

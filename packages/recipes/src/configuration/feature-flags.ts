@@ -110,8 +110,8 @@ export class FeatureFlags<Name extends string = string> extends ChildrenCache<Fe
   }
 
   /**
-   * Returns whether a feature is on for a unit, such as a user id. The result is the same in every process. Without
-   * `unit`, returns true only if the feature is on for all units.
+   * Returns whether a feature is on for a unit, such as a user id. Once the flag is set, the result is the same in
+   * every process. Without `unit`, returns true only if the feature is on for all units.
    * @throws TypeError if `name` is not in the defaults, or `unit` is not a string
    */
   isOn(name: Name, unit?: string): boolean {

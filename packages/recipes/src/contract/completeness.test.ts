@@ -6,6 +6,7 @@ import { WORKLOADS } from "./cost/workloads.ts";
 import { ENTRIES } from "./entries/index.ts";
 import { WAIT_AFTER_KILL } from "./neighbours/killed-contender.ts";
 import { findOmissions, readDeclarations } from "./public-api.ts";
+import { NOTHING_TO_AGREE_ON, VERSION_CASES } from "./versions/index.ts";
 
 const declarations = readDeclarations();
 
@@ -27,6 +28,12 @@ test("every recipe states how long a killed contender may delay the others", () 
 test("every recipe has a cost check", () => {
   const names = new Set(ENTRIES.map(({ name }) => name.split(" ")[0]));
   assert.deepEqual(new Set(Object.keys(WORKLOADS)), names);
+});
+
+test("every recipe has either a case with two versions, or a reason why its processes need not agree", () => {
+  const names = new Set(ENTRIES.map(({ name }) => name.split(" ")[0]));
+  const withCases = Object.keys(VERSION_CASES).filter((name) => VERSION_CASES[name]?.length);
+  assert.deepEqual([...withCases, ...Object.keys(NOTHING_TO_AGREE_ON)].sort(), [...names].sort());
 });
 
 test("every cost that may grow is explained on the recipe's own page", () => {

@@ -16,7 +16,8 @@ import { AtomicValue } from "./atomic-value.ts";
 import { decimal } from "./numbers.ts";
 
 /**
- * Options for {@link RateLimiter}. All processes must use the same `limit`, `perMs` and `burst`.
+ * Options for {@link RateLimiter}. While processes differ in `limit`, `perMs` or `burst`, their combined rate is at most
+ * the highest of their rates, and a limiter that notices the difference logs a warning.
  *
  * Experimental: it can change in a minor release; see docs/reference/versioning.md.
  * @experimental
@@ -45,38 +46,42 @@ const MAX_SKEW_MICROS = 10_000 * MICROS;
 
 /** The content of the node, in microseconds. Its times are on the limiter's clock: the leader's plus `correction`. */
 interface Bucket {
-  /** The theoretical arrival time. */
-  readonly arrivalTime: number;
+  /** The time up to which all permits are used. It is in the future while callers wait. */
+  readonly usedUntil: number;
   /** The time of the latest reservation. It tells a clock that has gone back from a long line of reservations. */
   readonly reservedAt: number;
   /** The sum of the steps by which the leader's clock has gone back. */
   readonly correction: number;
+  /** The options of the limiter that made the latest reservation, as text without spaces. */
+  readonly rate: string;
 }
 
-const EMPTY: Bucket = { arrivalTime: 0, reservedAt: 0, correction: 0 };
+const EMPTY: Bucket = { usedUntil: Number.MIN_SAFE_INTEGER, reservedAt: 0, correction: 0, rate: "none" };
 
-/** Decimal numbers, separated by spaces. A single number is the arrival time. */
+/** Three decimal numbers and the rate, separated by spaces. */
 const bucketCodec: DataCodec<Bucket> = {
-  encode: ({ arrivalTime, reservedAt, correction }) =>
-    [arrivalTime, reservedAt, correction].map((value) => decimal.encode(value)).join(" "),
+  encode: ({ usedUntil, reservedAt, correction, rate }) =>
+    [...[usedUntil, reservedAt, correction].map((value) => decimal.encode(value)), rate].join(" "),
   decode: (data, path) => {
-    const text = data?.toString("latin1") ?? "";
-    const numbers = text.split(" ").map(Number);
-    if (!(/^\d+(?: \d+ \d+)?$/.test(text) && numbers.every(Number.isSafeInteger))) {
+    const [, times = "", rate] = /^(-?\d+ \d+ \d+) (\S+)$/.exec(data?.toString("latin1") ?? "") ?? [];
+    const numbers = times.split(" ").map(Number);
+    if (rate === undefined || !numbers.every(Number.isSafeInteger)) {
       throw new CodecError(path, "the data is not the state of a RateLimiter; check the path, or delete the node");
     }
-    const [arrivalTime = 0, reservedAt = 0, correction = 0] = numbers;
-    return { arrivalTime, reservedAt, correction };
+    const [usedUntil = 0, reservedAt = 0, correction = 0] = numbers;
+    return { usedUntil, reservedAt, correction, rate };
   },
 };
 
 /**
  * A rate limiter shared by all processes, based on the generic cell rate algorithm (GCRA, a leaky bucket).
  *
- * The node stores the theoretical arrival time: when all permits granted so far will have drained at the steady rate.
- * Each permit advances it by one interval, and the caller waits until it is within the burst allowance. Times come from
- * the leader's clock, so clock skew between clients has no effect. If that clock goes back by more than ten seconds, the
- * limiter logs a warning and continues from its latest reservation.
+ * The node stores the time up to which all permits are used. Each permit advances it by one interval, starting at most
+ * `burst` intervals ago, and the caller waits until that time. Unlike GCRA's theoretical arrival time, it does not include
+ * the burst allowance, so a changed rate does not have to wait for the old allowance to drain.
+ *
+ * Times come from the leader's clock, so clock skew between clients has no effect. If that clock goes back by more than
+ * ten seconds, the limiter logs a warning and continues from its latest reservation.
  *
  * Experimental: it can change in a minor release; see docs/reference/versioning.md.
  * @experimental
@@ -90,7 +95,11 @@ export class RateLimiter {
   readonly #bucket: AtomicValue<Bucket>;
   readonly #serverClock: ServerClock;
   readonly #stepMicros: number;
-  readonly #burst: number;
+  readonly #burstMicros: number;
+  readonly #perMicros: number;
+  readonly #rate: string;
+  /** The latest rate of another limiter that was reported. */
+  #reportedRate: string | undefined;
   /** The latest correction after which this limiter has measured the leader's clock. */
   #correction = 0;
 
@@ -112,7 +121,9 @@ export class RateLimiter {
     this.#bucket = new AtomicValue(zk, path, { codec: bucketCodec, initial: EMPTY, acl, journalPath });
     this.#serverClock = new ServerClock(Journal.forRecipe({ zk, recipe: "RateLimiter", path }, options));
     this.#stepMicros = Math.max(1, Math.round((perMs * MICROS) / limit));
-    this.#burst = burst;
+    this.#burstMicros = Math.floor(burst * this.#stepMicros);
+    this.#perMicros = perMs * MICROS;
+    this.#rate = `limit=${limit},perMs=${perMs},burst=${burst}`;
   }
 
   /**
@@ -165,7 +176,7 @@ export class RateLimiter {
         this.#serverClock.offsetMs(deadline),
       );
       if (isConfirmed) this.#correction = correction;
-      let outcome = undefined as { availableAtMs: number | null; backMicros: number } | undefined;
+      let outcome = undefined as { availableAtMs: number | null; backMicros: number; recentRate: string } | undefined;
       const reserve = (stored: Bucket): Bucket => {
         // Read the time for each attempt. Calls that waited for an outage to end would otherwise reserve past permits.
         const localMs = clock.monotonicMs();
@@ -176,19 +187,34 @@ export class RateLimiter {
         if (stored.correction !== correction || (backMicros > 0 && !isConfirmed)) return stored;
         const nowMicros = readMicros + backMicros;
         const bucket = { ...stored, correction: correction + backMicros };
-        const arrivalTime = Math.max(bucket.arrivalTime, nowMicros) + permits * this.#stepMicros;
-        const waitMs = Math.max(0, arrivalTime - nowMicros - this.#burst * this.#stepMicros) / MICROS;
+        const usedUntil = Math.max(bucket.usedUntil, nowMicros - this.#burstMicros) + permits * this.#stepMicros;
+        const waitMs = Math.max(0, usedUntil - nowMicros) / MICROS;
         const canWait = waitMs === 0 || localMs + waitMs <= latestMs;
-        outcome = { availableAtMs: canWait ? localMs + waitMs : null, backMicros };
-        return canWait ? { ...bucket, arrivalTime, reservedAt: Math.max(bucket.reservedAt, nowMicros) } : bucket;
+        // Permits that were used more than a period ago do not count towards this limiter's limit.
+        const isRecent =
+          stored.reservedAt > 0 && Math.max(stored.reservedAt, stored.usedUntil) > nowMicros - this.#perMicros;
+        const recentRate = isRecent ? stored.rate : this.#rate;
+        outcome = { availableAtMs: canWait ? localMs + waitMs : null, backMicros, recentRate };
+        if (!canWait) return bucket;
+        return { ...bucket, usedUntil, reservedAt: Math.max(bucket.reservedAt, nowMicros), rate: this.#rate };
       };
       ({ correction } = await this.#bucket.update(reserve, limits()));
       if (outcome !== undefined) {
         if (outcome.backMicros > 0) this.#reportCorrection(outcome.backMicros);
+        if (outcome.recentRate !== this.#rate) this.#reportOtherRate(outcome.recentRate);
         return outcome.availableAtMs;
       }
       this.#serverClock.invalidate();
     }
+  }
+
+  #reportOtherRate(rate: string): void {
+    if (rate === this.#reportedRate) return;
+    this.#reportedRate = rate;
+    const { path } = this.#bucket;
+    const problem = `the latest permits were granted with ${rate}, but this limiter has ${this.#rate}`;
+    const error = new RecipeError(path, `${problem}, so the higher rate can apply; use the same options everywhere`);
+    reportError({ zk: this.#zk, recipe: "RateLimiter", path }, "the processes disagree", error);
   }
 
   #reportCorrection(backMicros: number): void {

@@ -29,7 +29,10 @@ import { readAfterSync, reconcile } from "./reconcile.ts";
 
 /** Options for {@link TtlNode}. */
 export interface TtlNodeOptions extends BackgroundOptions {
-  /** How long the node remains after the last refresh, in milliseconds. An integer, at least 1. */
+  /**
+   * How long the node remains after the last refresh, in milliseconds. An integer, at least 1. If processes differ, the
+   * value of the one that started last applies.
+   */
   ttlMs: number;
   /**
    * The ACL of the node and its child. It must allow this client to create, read, write and delete. Default: the client's
@@ -213,7 +216,8 @@ export class TtlNode implements AsyncDisposable {
     const snapshot = await this.#read(limits);
     if (snapshot.touch !== null) return;
     await this.#claim(snapshot, limits);
-    const message = `${this.path} had expired or was deleted, and has been restored; raise ttlMs to outlast outages`;
+    const remedy = `raise ttlMs (${this.#ttlMs}) to outlast outages, and check that no other process has a shorter one`;
+    const message = `${this.path} had expired or was deleted, and has been restored; ${remedy}`;
     reportError(this.#source, "a refresh came too late", new RecipeError(this.path, message));
   }
 

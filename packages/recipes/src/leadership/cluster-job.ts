@@ -105,7 +105,7 @@ export class ClusterJob {
   #reportedMs = 0;
 
   /**
-   * Sends no request. All processes must use the same schedule.
+   * Sends no request. While processes have different schedules, the ticks of all of them run, each at most once.
    * @throws TypeError if an argument is invalid, or unless exactly one of `everyMs` and `next` is given
    */
   constructor(zk: ZooKeeper, path: string, options: JobSchedule & ClusterJobOptions) {

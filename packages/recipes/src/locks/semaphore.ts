@@ -29,7 +29,7 @@ export const LEASE_NAMES: RecipeNames<"lease"> = { curator: { lease: "lease-" } 
 
 /** Options for {@link Semaphore}. */
 export interface SemaphoreOptions extends LockOptions {
-  /** The maximum number of leases, at least 1. All processes must use the same value. */
+  /** The maximum number of leases, at least 1. While another limit is stored, acquisitions reject with {@link LimitMismatchError}. */
   limit: number;
 }
 

@@ -46,6 +46,13 @@ export interface DeadLetter<T> {
   readonly failedAt: Date;
 }
 
+/** Returns the error that a worker reports for an entry that it cannot decode. */
+export function withRedriveAdvice(cause: CodecError): CodecError {
+  const { path, message, issues } = cause;
+  const advice = "the item becomes a dead letter: redrive it once every worker can decode it";
+  return new CodecError(path, `${message.replace(`${path}: `, "")}; ${advice}`, { issues, cause });
+}
+
 /** Options for the `deadLetters` method of a queue. */
 export interface DeadLetterOptions extends WaitOptions {
   /** The maximum number of dead letters to return, 1 or more. Default 100. */

@@ -3,9 +3,10 @@
 import { BadVersionError, NoAuthError, NoNodeError, NotEmptyError } from "@vivarium/client";
 import type { Deadline } from "@vivarium/client/internal";
 import { BULK, REPORT_QUOTA } from "@vivarium/client/internal";
-import { nullIfMissing } from "../core/errors.ts";
+import { ForeignNodeError, nullIfMissing } from "../core/errors.ts";
 import { aclOption, checkChroot, createParent, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
 import { until, type WatchingReader } from "../core/until.ts";
+import { parseAnyEntry } from "./entry-names.ts";
 import { EntryStore } from "./entry-store.ts";
 import { type QueueSettings, queueNodesOf } from "./queue-options.ts";
 
@@ -107,7 +108,12 @@ export class ShardedLayout<T> implements Layout<T> {
   }
 
   async stores(reader: WatchingReader): Promise<EntryStore<T>[]> {
-    return this.#storesOf(await reader.children(this.#settings.path));
+    const { path } = this.#settings;
+    const children = await reader.children(path);
+    // The entries of a queue without shards would otherwise never be consumed.
+    const foreign = children.find((name) => parseAnyEntry(name) !== undefined);
+    if (foreign !== undefined) throw new ForeignNodeError(`${path}/${foreign}`, "sharded");
+    return this.#storesOf(children);
   }
 
   #storesOf(children: readonly string[]): EntryStore<T>[] {

@@ -1,4 +1,11 @@
-import { AbortError, NoAuthError, QuotaExceededError, RequestTimeoutError, type WaitOptions } from "@vivarium/client";
+import {
+  AbortError,
+  type CodecError,
+  NoAuthError,
+  QuotaExceededError,
+  RequestTimeoutError,
+  type WaitOptions,
+} from "@vivarium/client";
 import {
   checkWaitOptions,
   Deadline,
@@ -15,6 +22,7 @@ import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { RecipeError } from "../core/errors.ts";
 import { runTask } from "../core/task-runner.ts";
 import { Claim } from "./claim.ts";
+import { withRedriveAdvice } from "./dead-letters.ts";
 import type { Entry } from "./entry-names.ts";
 import type { EntryStore } from "./entry-store.ts";
 import type { Isolation } from "./isolation.ts";
@@ -210,7 +218,7 @@ export class Worker<T> {
     try {
       item = new QueueItem(await this.#settings.decode(body, entryPath), claim);
     } catch (error) {
-      this.#report(error, null);
+      this.#report(withRedriveAdvice(error as CodecError), null);
       return () => this.#record(claim, error, claim.moveToDeadLetters(error, claim.attempt, deadline));
     }
     if (claim.isEnded) return null;

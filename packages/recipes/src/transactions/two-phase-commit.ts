@@ -153,7 +153,8 @@ export class TwoPhaseCommit<T = unknown> {
         const expected = 'at least one name without "/", as in propose(["billing", "stock"], data)';
         throw new TypeError(`propose: sites is ${inspect(sites)}; expected ${expected}`);
       }
-      const proposal = JSON.stringify({ sites: [...new Set(sites)], data } satisfies Proposal);
+      const proposedSites = [...new Set(sites)];
+      const proposal = JSON.stringify({ sites: proposedSites, data } satisfies Proposal);
       try {
         await this.#write(deadline, (limits) =>
           withParent(zk, parentOf(path), {}, () => zk.create(path, proposal, { ...this.#acl, ...limits })),
@@ -161,7 +162,7 @@ export class TwoPhaseCommit<T = unknown> {
       } catch (error) {
         if (!(error instanceof NodeExistsError)) throw error;
         const existing = await this.#write(deadline, (limits) => zk.getData(path, limits));
-        if (existing.data?.toString() !== proposal) throw error;
+        if (existing.data?.toString() !== proposal) throw await this.#conflictError(error, existing, proposedSites);
       }
       return this.#decide(deadline);
     });
@@ -201,7 +202,7 @@ export class TwoPhaseCommit<T = unknown> {
         const problem =
           sites === undefined
             ? "nothing is proposed there: wait for `proposal()`"
-            : `the participants are ${sites.join(", ")}`;
+            : `the participants are ${sites.join(", ")}; the coordinator must list every site that votes`;
         throw new NotParticipantError(path, `${site} cannot vote on ${path}: ${problem}`);
       }
       await this.#createOnce(`yes-${site}`, null, deadline);
@@ -334,6 +335,20 @@ export class TwoPhaseCommit<T = unknown> {
         error instanceof AbortError || error instanceof RequestTimeoutError || error instanceof SessionExpiredError;
       throw isInterrupted ? markMayHaveHappened(error) : error;
     }
+  }
+
+  /** Adds to `error` how the existing proposal differs. Its data can be large or confidential, and is left out. */
+  async #conflictError(
+    error: NodeExistsError,
+    node: GetDataResult,
+    sites: readonly string[],
+  ): Promise<NodeExistsError> {
+    const existing = await this.#parse(node).catch(() => undefined);
+    if (existing === undefined) return error;
+    const [stored, own] = [existing.sites.join(", "), sites.join(", ")];
+    const difference = stored === own ? "other data" : `the sites [${stored}], but this one has [${own}]`;
+    const detail = `the existing proposal has ${difference}; repeat the original proposal, or use a new path`;
+    return new NodeExistsError(error.code, { op: "propose", path: this.path, detail });
   }
 
   #noProposalError(): NotParticipantError {

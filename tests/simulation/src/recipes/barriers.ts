@@ -111,7 +111,9 @@ export const countdownLatch: RecipeTest = {
     const counts = committedHistory.transactions.flatMap(({ effects }) =>
       // Skip empty nodes: the recipe creates and deletes one in a single transaction to assert that the node is absent.
       effects.flatMap((effect) =>
-        effect.path === LATCH && effect.kind !== "delete" && effect.data !== "" ? [Number(effect.data)] : [],
+        effect.path === LATCH && effect.kind !== "delete" && effect.data !== ""
+          ? [Number.parseInt(effect.data, 10)]
+          : [],
       ),
     );
     const countsDownByOne = counts.every((left, at) => left === Math.max(0, (counts[at - 1] ?? COUNT) - 1));
