@@ -1,5 +1,6 @@
 import {
   AbortError,
+  type CodecError,
   NoAuthError,
   QuotaExceededError,
   RequestTimeoutError,
@@ -22,6 +23,7 @@ import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { RecipeError } from "../core/errors.ts";
 import { runTask } from "../core/task-runner.ts";
 import { Claim } from "./claim.ts";
+import { withRedriveAdvice } from "./dead-letters.ts";
 import type { Entry } from "./entry-names.ts";
 import type { EntryStore } from "./entry-store.ts";
 import type { Isolation } from "./isolation.ts";
@@ -268,7 +270,7 @@ export class Worker<T> {
     try {
       item = new QueueItem(await this.#settings.decode(body, entryPath), claim);
     } catch (error) {
-      if (!claim.hasTimedOut) this.#report(error, null);
+      if (!claim.hasTimedOut) this.#report(withRedriveAdvice(error as CodecError), null);
       return () => this.#record(claim, error, claim.moveToDeadLetters(error, claim.attempt, deadline));
     }
     if (claim.isEnded || claim.hasTimedOut) return null;
