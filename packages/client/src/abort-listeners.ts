@@ -1,6 +1,15 @@
 import { setMaxListeners } from "node:events";
 import type { Request } from "./request.ts";
 
+/**
+ * Adds a listener to a caller's signal, and turns off that signal's listener leak warning. Any number of calls and
+ * clients may share one signal. That is not a leak, because each must remove its listener when it ends.
+ */
+export function listenForAbort(signal: AbortSignal | undefined, onAbort: () => void): void {
+  if (signal instanceof EventTarget) setMaxListeners(0, signal);
+  signal?.addEventListener("abort", onAbort, { once: true });
+}
+
 interface SignalSubscription {
   readonly requests: Set<Request>;
   readonly onAbort: () => void;
@@ -34,9 +43,7 @@ export class AbortListeners {
     const requests = new Set<Request>();
     // Cancel them together, because removing them from the queue one by one would also be quadratic.
     const onAbort = (): void => this.#cancel(requests, signal);
-    // Many clients may share one signal. That is not a leak, because each removes its listener.
-    setMaxListeners(0, signal);
-    signal.addEventListener("abort", onAbort, { once: true });
+    listenForAbort(signal, onAbort);
     const calls = { requests, onAbort };
     this.#calls.set(signal, calls);
     return calls;

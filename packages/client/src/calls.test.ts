@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { Stat } from "@vivarium/core/protocol";
-import { AbortError, NoNodeError, RequestTimeoutError } from "./index.ts";
-import { startHarness } from "./testing/harness.ts";
+import { AbortError, fourLetterWord, NoNodeError, RequestTimeoutError } from "./index.ts";
+import { CLIENT_ADDRESS, type Harness, startHarness } from "./testing/harness.ts";
 import { type ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
 test("helpers and addAuth respect a timeout and an abort signal", async () => {
@@ -46,6 +46,28 @@ test("many calls share one abort listener and cause no MaxListeners warning", as
   process.off("warning", onWarning);
   assert.deepEqual(warnings, []);
 });
+
+const callsWithSignal: Record<string, (harness: Harness, signal: AbortSignal) => Promise<unknown>> = {
+  connected: ({ zk }, signal) => zk.connected({ signal }),
+  addAuth: ({ zk }, signal) => zk.addAuth("digest", "a:b", { signal }),
+  fourLetterWord: ({ clock, network }, signal) =>
+    fourLetterWord("10.0.0.1:2181", "ruok", { clock, network: network.host(CLIENT_ADDRESS), signal }),
+};
+for (const [name, call] of Object.entries(callsWithSignal)) {
+  test(`many calls of ${name} can share a signal without a MaxListeners warning`, async (t) => {
+    const harness = await startHarness({
+      prepare(server) {
+        server.handshake = "hangs";
+      },
+    });
+    const emitWarning = t.mock.method(process, "emitWarning", () => undefined);
+    const controller = new AbortController();
+    const outcomes = Promise.allSettled(Array.from({ length: 20 }, () => call(harness, controller.signal)));
+    controller.abort();
+    await Promise.all([outcomes, harness.run(1)]);
+    assert.equal(emitWarning.mock.callCount(), 0);
+  });
+}
 
 test("drained() resolves when all queued calls are aborted or time out", async () => {
   const prepare = (server: ScriptedServer): void => {

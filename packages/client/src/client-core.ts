@@ -1,7 +1,8 @@
 import process from "node:process";
 import { ADVICE } from "@vivarium/core/base";
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
-import { AbortListeners } from "./abort-listeners.ts";
+import type { Timer } from "@vivarium/core/runtime";
+import { AbortListeners, listenForAbort } from "./abort-listeners.ts";
 import type { CallOptions, ConsistencyOptions } from "./call-options.ts";
 import { bindToCaller, runDetached } from "./caller-context.ts";
 import { type ConnectTarget, formatHost, type Host } from "./connect-string.ts";
@@ -23,6 +24,11 @@ import type { Watcher } from "./watch-registry.ts";
 
 type SessionListener = (event: SessionEvent) => void;
 
+/** How long a new client tries to get its first session before it warns. Leaving a hung server takes it 2 s. */
+const CONNECT_WARNING_MS = 4000;
+/** The end of that wait has its own timer, so that a client can still connect after a long block of the event loop. */
+const LAST_CHANCE_MS = 1000;
+
 /** The state shared by a client and all its chroot views: the session, its driver and its listeners. */
 export class ClientCore {
   readonly settings: Settings;
@@ -36,6 +42,8 @@ export class ClientCore {
   /** The last failure for each server, reported when `connect` times out. */
   readonly failures = new Map<string, Error>();
   #hasWarnedOfTimeout = false;
+  #hasConnected = false;
+  #connectWarning: Timer | undefined;
 
   constructor(target: ConnectTarget, settings: Settings) {
     this.settings = settings;
@@ -55,9 +63,33 @@ export class ClientCore {
       failed: (server, error, retryInMs) => this.#onEvent({ type: "connectFailed", server, error, retryInMs }),
     });
     runDetached(() => {
+      this.#scheduleConnectWarning(target);
       this.#servers.start();
       if (settings.trackConfig) this.#trackConfig();
     });
+  }
+
+  #scheduleConnectWarning(target: ConnectTarget): void {
+    const { clock, logger, printsConnectWarning } = this.settings;
+    if (logger === undefined && !printsConnectWarning) return;
+    const after = (delayMs: number, callback: () => void): void => {
+      this.#connectWarning = clock.setTimer(delayMs, callback, { background: true });
+    };
+    after(CONNECT_WARNING_MS - LAST_CHANCE_MS, () => after(LAST_CHANCE_MS, () => this.#warnOfNoSession(target)));
+  }
+
+  #warnOfNoSession({ srvName }: ConnectTarget): void {
+    const { hosts, server: currentServer, attemptProblem } = this.machine;
+    const servers = hosts.size > 0 ? hosts.hosts.map(formatHost) : [`dns-srv://${srvName}`];
+    const causeOf = (server: string): string => {
+      const pending = hosts.size === 0 ? "no response from DNS" : server === currentServer ? attemptProblem : undefined;
+      return this.failures.get(server)?.message.trim() ?? pending ?? "not tried yet";
+    };
+    const causes = servers.map((server) => `${server}: ${causeOf(server)}`).join("; ");
+    const message = `no ZooKeeper session after ${CONNECT_WARNING_MS} ms, still trying; check the addresses, and that the servers are running. ${causes}`;
+    const { logger } = this.settings;
+    if (logger !== undefined) logger.warn(message, { servers });
+    else process.emitWarning(message, { type: "VivariumWarning", code: "VIVARIUM_NOT_CONNECTED" });
   }
 
   countLocks(change: 1 | -1): void {
@@ -171,7 +203,7 @@ export class ClientCore {
     const onAbort = (): void => withdraw(() => abortError(context, signal?.reason));
     if (signal?.aborted === true) onAbort();
     else this.driver.addAuth(credential);
-    signal?.addEventListener("abort", onAbort, { once: true });
+    listenForAbort(signal, onAbort);
     const detail = `no response after ${timeoutMs} ms`;
     const timer =
       timeoutMs === Number.POSITIVE_INFINITY
@@ -197,8 +229,12 @@ export class ClientCore {
   #onEvent(event: SessionEvent): void {
     withJson(event);
     if (event.type === "connectFailed") this.failures.set(event.server, event.error);
-    else if (event.type === "connected" || event.type === "readOnly") this.failures.clear();
     else if (event.type === "expired") this.#warnIfUnobserved(event.sessionId);
+    else if (event.type === "connected" || event.type === "readOnly") {
+      this.failures.clear();
+      this.#hasConnected = true;
+    }
+    if (this.#hasConnected || this.driver?.machine.isTerminated) this.#connectWarning?.cancel();
     this.#log(event);
     if (event.type === "connected") this.#warnIfLocksUnprotected();
     this.#servers?.onSessionEvent(event);
@@ -230,7 +266,9 @@ export class ClientCore {
     if (logger === undefined) return;
     const { type, ...fields } = event;
     const isRoutine = type === "connected" || type === "readOnly" || type === "closed" || type === "serversChanged";
-    logger[isRoutine ? "info" : "warn"](`session ${type}`, fields);
+    // Before the first session, one warning summarizes the failed attempts.
+    const isStarting = type === "connectFailed" && !this.#hasConnected;
+    logger[isRoutine || isStarting ? "info" : "warn"](`session ${type}`, fields);
   }
 
   // --- connecting and closing
@@ -266,7 +304,7 @@ export class ClientCore {
         );
         if (signal === undefined) return;
         const onAbort = (): void => reject(() => abortError({ op: "connect" }, signal.reason));
-        signal.addEventListener("abort", onAbort, { once: true });
+        listenForAbort(signal, onAbort);
         cleanups.push(() => signal.removeEventListener("abort", onAbort));
       });
     } finally {

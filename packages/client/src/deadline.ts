@@ -1,6 +1,6 @@
-import { setMaxListeners } from "node:events";
 import { ErrorCode } from "@vivarium/core/protocol";
 import type { Timer } from "@vivarium/core/runtime";
+import { listenForAbort } from "./abort-listeners.ts";
 import type { CallOptions } from "./call-options.ts";
 import { abortError, markMayHaveHappened, RequestError, RequestTimeoutError } from "./errors.ts";
 import { checkOptions, type OptionNames } from "./known-options.ts";
@@ -80,9 +80,7 @@ export class Deadline {
       this.#expire(new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op, path, detail, cause }));
     };
     const timer = hasTimeout ? zk.environment.clock.setTimer(timeoutMs, onTimeout) : undefined;
-    // Any number of calls may share one signal. That is not a leak, because each removes its listener.
-    if (signal instanceof EventTarget) setMaxListeners(0, signal);
-    signal?.addEventListener("abort", onAbort, { once: true });
+    listenForAbort(signal, onAbort);
     this.#stop = () => {
       timer?.cancel();
       signal?.removeEventListener("abort", onAbort);

@@ -9,6 +9,7 @@ import {
   NodeTlsNetwork,
   type TlsOptions,
 } from "@vivarium/core/runtime";
+import { listenForAbort } from "./abort-listeners.ts";
 import { formatHost, type Host, parseHosts } from "./connect-string.ts";
 import { copyValue } from "./copy-arguments.ts";
 import { abortError, RequestTimeoutError } from "./errors.ts";
@@ -98,7 +99,7 @@ export async function fourLetterWord(
       error.message = `${formatHost(host)} did not respond to ${word} within ${timeoutMs} ms`;
       abandon(error);
     });
-    signal?.addEventListener("abort", onAbort, { once: true });
+    listenForAbort(signal, onAbort);
     connection.onConnect = () => connection.write(Buffer.from(word));
     connection.onData = (chunk) => {
       sizeBytes += chunk.length;

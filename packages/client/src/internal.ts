@@ -17,6 +17,7 @@ export { memberClientAddress } from "./ensemble-config.ts";
 export { viewMembers } from "./ensemble-view.ts";
 export { ABORTED, markMayHaveHappened } from "./errors.ts";
 export { checkOptions, type OptionNames } from "./known-options.ts";
+export { NO_CONNECT_WARNING } from "./options.ts";
 export { registerErrors } from "./register-errors.ts";
 export {
   BULK,

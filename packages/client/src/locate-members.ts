@@ -3,6 +3,7 @@ import { formatHost, parseConnectString } from "./connect-string.ts";
 import { memberClientAddress } from "./ensemble-config.ts";
 import type { EnsembleMember } from "./ensemble-members.ts";
 import { AbortError } from "./errors.ts";
+import { NO_CONNECT_WARNING } from "./options.ts";
 import { connect } from "./zookeeper.ts";
 
 export interface LocateOptions {
@@ -58,6 +59,7 @@ async function readServerId(host: string, { tls, signal, timeoutMs }: LocateOpti
       ...(signal && { signal }),
       connectTimeoutMs: timeoutMs,
       renewSession: false,
+      ...NO_CONNECT_WARNING,
     });
     const id = zk.session?.id;
     await zk.close({ signal, timeoutMs });

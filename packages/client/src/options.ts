@@ -126,7 +126,7 @@ export interface ClientOptions {
   trackConfig?: boolean;
   /**
    * Receives every session event, including the first `connected`. If neither this nor `logger` is set, the client
-   * reports an expired session as a Node.js process warning.
+   * emits a Node.js process warning when a session expires, and when it has no first session after 4 s.
    */
   onSessionEvent?: (event: SessionEvent) => void;
   /**
@@ -189,7 +189,15 @@ type WithoutDefault =
 /** The options with defaults applied. */
 export type Settings = Required<Omit<ClientOptions, WithoutDefault>> & {
   [Name in WithoutDefault]: ClientOptions[Name] | undefined;
+} & {
+  /** Whether a client without a logger emits a process warning if it gets no first session. */
+  printsConnectWarning: boolean;
 };
+
+const noConnectWarning: unique symbol = Symbol("noConnectWarning");
+
+/** A client option for an owner that expects its server to be down at times. It turns off that process warning. */
+export const NO_CONNECT_WARNING: object = { [noConnectWarning]: true };
 
 const SESSION: ValueType = {
   expected: "{ id: bigint, password: Uint8Array }, as returned by zk.session",
@@ -276,6 +284,7 @@ export function resolveSettings(options: ClientOptions): Settings {
     trackConfig: options.trackConfig ?? false,
     resolveSrv: options.resolveSrv,
     onSessionEvent: options.onSessionEvent,
+    printsConnectWarning: options.onSessionEvent === undefined && !(noConnectWarning in options),
     logger: options.logger === undefined ? undefined : adaptLogger(options.logger),
     tracer: options.tracer,
     stallGuard: options.stallGuard ?? false,

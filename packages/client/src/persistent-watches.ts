@@ -1,5 +1,6 @@
 /** Adds persistent watches and removes all kinds of watches, both locally and on the server. */
 import { ErrorCode, WatcherType } from "@vivarium/core/protocol";
+import { listenForAbort } from "./abort-listeners.ts";
 import type { AddWatchOptions } from "./call-options.ts";
 import { bindToCaller } from "./caller-context.ts";
 import type { ClientCore } from "./client-core.ts";
@@ -67,7 +68,7 @@ export async function setWatch(core: ClientCore, request: Request, options: AddW
     }
   }
   if (signal?.aborted === true) onAbort();
-  else if (!watch.closed) signal?.addEventListener("abort", onAbort, { once: true });
+  else if (!watch.closed) listenForAbort(signal, onAbort);
   return watch;
 }
 

@@ -176,6 +176,11 @@ export class SessionMachine implements ExchangeOwner {
     return this.hosts.current === undefined ? "no server" : formatHost(this.hosts.current);
   }
 
+  /** What the connection attempt in progress is waiting for, worded as a failure. Undefined if there is no attempt. */
+  get attemptProblem(): string | undefined {
+    return TIMEOUT_MESSAGES[this.#phase as keyof typeof TIMEOUT_MESSAGES];
+  }
+
   get session(): SessionInfo {
     return { id: this.#sessionId, password: this.#password, lastZxid: this.#exchange.lastZxid };
   }
@@ -587,10 +592,9 @@ export class SessionMachine implements ExchangeOwner {
     if (this.#phase === "waiting") {
       this.#connectNext(nowMs);
     } else {
-      const problem = TIMEOUT_MESSAGES[this.#phase as keyof typeof TIMEOUT_MESSAGES];
       const isFullTimeout = this.#attemptTimeoutMs === this.#options.hostTimeoutMs;
       const limit = isFullTimeout ? "hostTimeoutMs" : "this server's share of the remaining session time";
-      this.#drop(new Error(`${problem} within ${this.#attemptTimeoutMs} ms (${limit})`), nowMs);
+      this.#drop(new Error(`${this.attemptProblem} within ${this.#attemptTimeoutMs} ms (${limit})`), nowMs);
     }
   }
 

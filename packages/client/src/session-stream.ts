@@ -1,3 +1,4 @@
+import { listenForAbort } from "./abort-listeners.ts";
 import { Deadline, type DeadlineClient, type WaitOptions } from "./deadline.ts";
 import type { SessionEvent } from "./session-event.ts";
 
@@ -26,7 +27,7 @@ export function sessionEvents(
     if (source.machine.isTerminated) stop();
     wake();
   });
-  expiry?.addEventListener("abort", stop, { once: true });
+  listenForAbort(expiry, stop);
   if (source.machine.isTerminated || expiry?.aborted === true) stop();
 
   async function* generateEvents(): AsyncGenerator<SessionEvent, void, undefined> {

@@ -967,7 +967,8 @@ function guidOf(bytes: Uint8Array): string {
 
 /**
  * Creates a client and waits until its session is established, for at most `connectTimeoutMs`. On failure the client is
- * closed.
+ * closed. After 4 s without a session, it warns once with the cause for each server: on the `logger`, or else as a
+ * process warning unless `onSessionEvent` is set.
  * @param connectString "host:port,host:port/chroot" or "dns-srv://name/chroot".
  * @param options Client options, and a `signal` and `timeoutMs` that limit the wait. `timeoutMs` overrides
  *   `connectTimeoutMs`; it is not the session timeout.
