@@ -27,7 +27,7 @@ export class FaultNetwork implements Network {
   readonly clock: Clock;
   readonly #inner: Network;
   readonly #connections = new Set<FaultyConnection>();
-  #listener: Listener | null = null;
+  readonly #listeners = new Set<Listener>();
   #bypass: MemoryNetwork;
   /** Pending faults, oldest first. Each lists opcodes, and drops the next packet that matches one of them. */
   readonly #repliesToDrop: (readonly number[])[] = [];
@@ -84,7 +84,7 @@ export class FaultNetwork implements Network {
       if (this.#paused) connection.hold(true);
       onConnection(connection);
     });
-    this.#listener = listener;
+    this.#listeners.add(listener);
     this.#bypass = new MemoryNetwork({ clock: this.clock });
     await this.#bypass.host(listener.host).listen({ port: listener.port }, onConnection);
     return listener;
@@ -103,12 +103,14 @@ export class FaultNetwork implements Network {
     for (const connection of [...this.#connections]) connection.flush();
   }
 
-  /** Simulates a crash: closes the listener and all connections without notifying the server. */
-  async crash(): Promise<void> {
+  /** Closes all listeners and connections at once, without notifying the server, which has crashed or stopped. */
+  async closeAll(): Promise<void> {
     for (const connection of [...this.#connections]) connection.closeSilently();
     this.#paused = false;
     this.#bypass = new MemoryNetwork({ clock: this.clock });
-    await this.#listener?.close();
+    const listeners = [...this.#listeners];
+    this.#listeners.clear();
+    await Promise.all(listeners.map((listener) => listener.close()));
   }
 }
 

@@ -108,7 +108,7 @@ export class FaultyConnection implements Connection {
     this.#inbound.flush();
   }
 
-  /** Closes the connection without notifying the server, which has crashed. */
+  /** Closes the connection without notifying the server, which has crashed or stopped. */
   closeSilently(): void {
     this.onData = noop;
     this.onDrain = noop;

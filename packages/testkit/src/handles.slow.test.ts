@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
+import type { TestServerOptions } from "./index.ts";
 
 const entryPoint = new URL("./index.js", import.meta.url).href;
 
@@ -11,6 +12,8 @@ const entryPoint = new URL("./index.js", import.meta.url).href;
  */
 function measureLeaks(body: string): { resources: string[]; handles: number; growthBytes: number } {
   const script = `
+    import { once } from "node:events";
+    import net from "node:net";
     import { TestServer } from ${JSON.stringify(entryPoint)};
     const turn = () => new Promise((done) => setImmediate(done));
     const rounds = async (count) => { for (let i = 0; i < count; i++) { ${body} } };
@@ -28,7 +31,8 @@ function measureLeaks(body: string): { resources: string[]; handles: number; gro
     const stdio = [process.stdin, process.stdout, process.stderr].map(({ fd }) => fd);
     const handles = process._getActiveHandles().filter(({ fd }) => !stdio.includes(fd)).length;
     console.log(JSON.stringify({ resources, handles, growthBytes }));
-    await globalThis.server?.stop();`;
+    await globalThis.server?.stop();
+    process.exit();`;
   const args = ["--expose-gc", "--input-type=module", "--eval", script];
   const { stdout, stderr, status } = spawnSync(process.execPath, args, { encoding: "utf8", timeout: 120_000 });
   assert.equal(status, 0, stderr);
@@ -62,9 +66,34 @@ for (const [name, body] of scenarios) {
   });
 }
 
+const stubbornClients: [name: string, options: TestServerOptions, act: string][] = [
+  ["sends nothing", {}, ""],
+  ["sends nothing to a TLS port", { tls: true }, ""],
+  ["sends half a request", {}, "socket.write(Buffer.from([0, 0, 0, 44, 0]));"],
+  ["never reads its response", {}, "socket.write('srvr');"],
+  ["connected before a restart", {}, "await zk.restart();"],
+  ["waits for a paused server", {}, "zk.pause(); socket.write('srvr');"],
+];
+for (const [name, options, act] of stubbornClients) {
+  test(`stop closes the socket of a client that ${name}`, () => {
+    // The client's own socket is unreferenced, so only the server's side of it counts.
+    const { resources } = measureLeaks(`
+      if (i >= 2) break;
+      const zk = await TestServer.start(${JSON.stringify(options)});
+      const socket = net.connect({ host: "127.0.0.1", port: zk.port, allowHalfOpen: true }).on("error", () => {});
+      await once(socket, "connect");
+      socket.pause().unref();
+      await (await zk.connect()).sync("/");
+      ${act}
+      await zk.seed({ a: null });
+      await zk.stop();`);
+    assert.deepEqual(resources, []);
+  });
+}
+
 test("an idle client keeps neither its last request nor its last reply", () => {
   const { growthBytes } = measureLeaks(`
-    globalThis.server ??= await TestServer.start({ settings: { maxClientCnxns: 0 } });
+    globalThis.server ??= await TestServer.start();
     const client = await server.connect();
     // Only the first write succeeds, so that the server's log does not grow.
     await client.setData("/", Buffer.alloc(900_000), { version: 0 }).catch(() => {});

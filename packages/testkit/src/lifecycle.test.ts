@@ -120,6 +120,17 @@ test("kill and stop work with active faults and calls in flight", async () => {
   }
 });
 
+test("stop rejects a connect that is still waiting, which has printed no warning", async (t) => {
+  const emitWarning = t.mock.method(process, "emitWarning", () => undefined);
+  const server = await TestServer.start({ time: "virtual" });
+  await server.kill();
+  const outcome = server.connect().catch((error: Error) => error.message);
+  await server.advance(10_000);
+  await server.stop();
+  assert.match(String(await server.advanceUntil(outcome)), /test server was stopped/);
+  assert.equal(emitWarning.mock.callCount(), 0);
+});
+
 test("Symbol.asyncDispose stops the server", async () => {
   const server = await TestServer.start();
   const client = await server.connect();

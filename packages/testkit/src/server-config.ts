@@ -19,6 +19,11 @@ export interface TestServerOptions {
    * `connect` or use `clientOptions`. Default: "real".
    */
   time?: "real" | "virtual";
+  /**
+   * The time at which the virtual clock of the server and its clients begins: a Date, or whole milliseconds since the
+   * Unix epoch, from 1970 on. It does not affect `Date.now()`. Requires virtual time. Default: a fixed time in July 2024.
+   */
+  startTime?: Date | number;
   /** The TCP port. Default: 0, which picks a free port. */
   port?: number;
   /** Receives the server's log: `console`, pino, winston or bunyan. Default: no logging. */
@@ -27,8 +32,11 @@ export interface TestServerOptions {
 
 export const HOST = "127.0.0.1";
 
-/** The default settings. This tickTime allows session timeouts of 4 to 40 seconds, like ZooKeeper's sample zoo.cfg. */
-const DEFAULTS = { tickTime: 2000, "4lw.commands.whitelist": "*" };
+/**
+ * The default settings. This tickTime allows session timeouts of 4 to 40 seconds, like ZooKeeper's sample zoo.cfg. All
+ * clients of a test share one address, so the connections per address are not limited.
+ */
+const DEFAULTS = { tickTime: 2000, maxClientCnxns: 0, "4lw.commands.whitelist": "*" };
 
 /**
  * Builds the server configuration.

@@ -1,3 +1,4 @@
+import { inspect, types } from "node:util";
 import { nextTurn, type Timer, VirtualClock } from "@vivarium/core/runtime";
 
 /**
@@ -6,6 +7,11 @@ import { nextTurn, type Timer, VirtualClock } from "@vivarium/core/runtime";
  */
 export class TestClock extends VirtualClock {
   #isScheduled = false;
+
+  /** @throws TypeError if `startTime` is invalid */
+  constructor(startTime?: Date | number) {
+    super(startTime === undefined ? {} : { wallMs: epochMsOf(startTime) });
+  }
 
   override setTimer(delayMs: number, callback: () => void): Timer {
     const timer = super.setTimer(delayMs, callback);
@@ -43,4 +49,12 @@ export class TestClock extends VirtualClock {
     }
     return promise;
   }
+}
+
+function epochMsOf(startTime: Date | number): number {
+  const epochMs = types.isDate(startTime) ? startTime.getTime() : startTime;
+  if (Number.isInteger(epochMs) && new Date(epochMs).getTime() >= 0) return epochMs;
+  const expected =
+    'a Date or whole milliseconds since the Unix epoch, from 1970 on, such as new Date("2030-01-01T02:59Z")';
+  throw new TypeError(`startTime is ${inspect(startTime)}; expected ${expected}`);
 }

@@ -1,4 +1,5 @@
 import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
+import { NO_CONNECT_WARNING } from "@vivarium/client/internal";
 import {
   type Clock,
   KillableClock,
@@ -64,13 +65,15 @@ export class TestServer implements AsyncDisposable {
   readonly #faults: FaultNetwork;
   readonly #certificate: TestCertificate | null;
   readonly #clients = new Set<ZooKeeper>();
+  /** The pending calls of `connect`. */
+  readonly #connects = new Set<AbortController>();
   #run: ServerRun | null = null;
   #port: number;
   #chroots = 0;
 
   /**
    * Starts a server and resolves when it accepts clients.
-   * @throws ConfigError for invalid settings, or an EADDRINUSE error if `port` is in use.
+   * @throws ConfigError for invalid settings, Error for other invalid options, or an EADDRINUSE error if `port` is in use.
    */
   static async start(options: TestServerOptions = {}): Promise<TestServer> {
     const server = new TestServer(options);
@@ -79,15 +82,16 @@ export class TestServer implements AsyncDisposable {
   }
 
   private constructor(options: TestServerOptions) {
-    const { dataDir, time = "real", port = 0, tls = false } = options;
+    const { dataDir, startTime, time = "real", port = 0, tls = false } = options;
     const isVirtual = time === "virtual";
     if (isVirtual && dataDir !== undefined) {
       throw new Error("virtual time requires in-memory storage: remove dataDir");
     }
     if (isVirtual && tls) throw new Error("virtual time does not use real sockets, which TLS requires: remove tls");
+    if (!isVirtual && startTime !== undefined) throw new Error('startTime requires virtual time: add time: "virtual"');
     this.#certificate = tls ? new TestCertificate() : null;
     this.#options = options;
-    this.#clock = isVirtual ? new TestClock() : new NodeClock();
+    this.#clock = isVirtual ? new TestClock(startTime) : new NodeClock();
     this.#random = isVirtual ? new SeededRandom(VIRTUAL_SEED) : new NodeRandom();
     this.#disk = dataDir === undefined ? new MemoryDisk({ clock: this.#clock, random: this.#random }) : new NodeDisk();
     this.#network = isVirtual ? new MemoryNetwork({ clock: this.#clock }).host(HOST) : new NodeNetwork();
@@ -111,6 +115,7 @@ export class TestServer implements AsyncDisposable {
     const failure = new AbortController();
     running.stopped.catch((cause: Error) => {
       failure.abort(new Error(`the test server stopped unexpectedly: ${cause.message}`, { cause }));
+      this.#abortConnects(failure.signal.reason);
     });
     this.#run = { running, clock, disk, failed: failure.signal };
     this.#port = running.address.port;
@@ -162,15 +167,23 @@ export class TestServer implements AsyncDisposable {
   async connect(options: ClientOptions = {}): Promise<ZooKeeper> {
     const isSecure = this.#certificate !== null || options.tls !== undefined;
     const target = { ...(isSecure ? { tls: this.tls } : this.clientOptions), ...options };
-    const failed = this.#run?.failed;
+    this.#run?.failed.throwIfAborted();
+    const attempt = new AbortController();
+    this.#connects.add(attempt);
     try {
-      const client = await connect(this.connectString, failed === undefined ? target : { ...target, signal: failed });
+      const client = await connect(this.connectString, { ...target, ...NO_CONNECT_WARNING, signal: attempt.signal });
       this.#clients.add(client);
       return client;
     } catch (error) {
-      failed?.throwIfAborted();
+      attempt.signal.throwIfAborted();
       throw error;
+    } finally {
+      this.#connects.delete(attempt);
     }
+  }
+
+  #abortConnects(reason: Error): void {
+    for (const attempt of this.#connects) attempt.abort(reason);
   }
 
   /** Creates a uniquely named node and returns its path. Pass it to `connect({ chroot })` to isolate tests. */
@@ -316,7 +329,7 @@ export class TestServer implements AsyncDisposable {
     this.#run = null;
     clock.kill();
     if (disk instanceof MemoryDisk) disk.crash();
-    await this.#faults.crash();
+    await this.#faults.closeAll();
     if (disk instanceof KillableDisk) await disk.kill();
   }
 
@@ -341,10 +354,19 @@ export class TestServer implements AsyncDisposable {
     await Promise.all(orphanedIds.map((id) => this.expireSession(id)));
   }
 
-  /** Closes the clients from `connect` and stops the server, releasing all resources. */
+  /**
+   * Closes the clients from `connect`, rejects its pending calls, and stops the server. It closes every socket, so
+   * nothing of the server keeps the process alive.
+   */
   async stop(): Promise<void> {
-    await this.reset();
-    await this.#shutDown();
+    this.#abortConnects(new Error("the test server was stopped before this client connected"));
+    try {
+      await this.reset();
+      await this.#shutDown();
+    } finally {
+      // A graceful stop only half-closes a connection, and waits for the client to close the other half.
+      await this.#faults.closeAll();
+    }
   }
 
   /** Calls `stop`, for `await using`. */

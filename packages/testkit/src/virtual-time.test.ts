@@ -125,3 +125,23 @@ async function runScenario(): Promise<string[]> {
   await server.stop();
   return trace;
 }
+
+for (const startTime of [new Date("2031-03-01T02:59:00Z"), Date.UTC(1999, 11, 31), 0]) {
+  test(`the clocks of the server and its clients begin at the startTime ${JSON.stringify(startTime)}`, async () => {
+    const server = await TestServer.start({ time: "virtual", startTime });
+    const client = await server.connect();
+    assert.equal(client.environment.clock.wallMs(), Number(startTime));
+    await server.advance(MINUTE_MS);
+    await server.restart();
+    const { stat } = await (await server.connect()).create("/a");
+    assert.equal(stat.ctime, Number(startTime) + MINUTE_MS);
+    await server.stop();
+  });
+}
+
+test("startTime must be a valid time, and requires virtual time", async () => {
+  await assert.rejects(TestServer.start({ startTime: new Date() }), /startTime requires virtual time/);
+  for (const startTime of [new Date("3 am"), -1, 1.5, Number.POSITIVE_INFINITY, 1e16, "2031-03-01", null]) {
+    await assert.rejects(TestServer.start({ time: "virtual", startTime: startTime as number }), /startTime is /);
+  }
+});

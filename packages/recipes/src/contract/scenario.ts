@@ -287,7 +287,7 @@ export async function runCheck(entry: AnyEntry, check: Check): Promise<void> {
   const unhandled: unknown[] = [];
   const runnerListeners = process.listeners("unhandledRejection");
   process.removeAllListeners("unhandledRejection").on("unhandledRejection", (error) => unhandled.push(error));
-  const settings = { extendedTypesEnabled: true, maxClientCnxns: 0 };
+  const settings = { extendedTypesEnabled: true };
   const server = await TestServer.start({ time: "virtual", settings });
   const scenario = new Scenario(entry, server);
   try {
