@@ -3,7 +3,6 @@
 //   node examples/sample-data.mjs
 //
 // It keeps running, because service instances, leaders and running jobs end with their sessions.
-import { once } from "node:events";
 import { connect, json } from "@vivarium/client";
 import { Group, LeaderLatch, Mutex, Queue, ServiceDiscovery } from "@vivarium/recipes";
 import { runIfMain } from "./lib/run-if-main.mjs";
@@ -71,6 +70,6 @@ export async function createSampleData(servers) {
 await runIfMain(import.meta.url, async (servers) => {
   const workers = await createSampleData(servers);
   console.log("The sample data is below /shop. Open the web console, and press Ctrl-C here when you are done.");
-  await once(process, "SIGINT");
-  await Promise.all(workers.map((zk) => zk.close()));
+  const onSignal = () => Promise.all(workers.map((zk) => zk.close()));
+  process.once("SIGINT", onSignal).once("SIGTERM", onSignal);
 });

@@ -12,13 +12,12 @@ const app = createApp({
   startSignal: cancelStart.signal,
 });
 
-for (const signal of ["SIGINT", "SIGTERM"]) {
-  process.once(signal, () => {
-    app.log.info({ signal }, "shutting down");
-    cancelStart.abort();
-    void app.close();
-  });
+function onSignal(signal) {
+  app.log.info({ signal }, "shutting down");
+  cancelStart.abort();
+  void app.close();
 }
+process.once("SIGINT", onSignal).once("SIGTERM", onSignal);
 
 try {
   await app.listen({ host: address, port });

@@ -18,8 +18,10 @@ const server = createServer((_request, response) =>
 await once(server.listen(Number(port), "127.0.0.1"), "listening");
 console.log(`${name} listens on port ${port}, pid ${process.pid}`);
 
-await Promise.race([once(process, "SIGINT"), once(process, "SIGTERM")]);
-clearInterval(timer);
-server.close();
-await reporter.close();
-await zk.close();
+async function onSignal() {
+  clearInterval(timer);
+  server.close();
+  await reporter.close();
+  await zk.close();
+}
+process.once("SIGINT", onSignal).once("SIGTERM", onSignal);

@@ -15,6 +15,13 @@ import { createSandbox } from "./commands/sandbox.mjs";
 import { patternOf } from "./commands/terminal.mjs";
 import { allPages, blocksOf, read, targetOf, withLinks } from "./pages.mjs";
 
+function packageReadmes() {
+  const packages = new URL("../../packages/", import.meta.url);
+  return readdirSync(packages)
+    .filter((name) => existsSync(new URL(`${name}/README.md`, packages)))
+    .map((name) => `packages/${name}/README.md`);
+}
+
 /** Points an example at the test server, and raises the timeouts of its calls so that a slow machine meets them. */
 const adaptTo = (server, code) =>
   code.replace(/(zk\d:2181,?)+/g, server.connectString).replace(/\btimeoutMs: [\d_]+/g, "timeoutMs: 600_000");
@@ -50,21 +57,40 @@ for (const page of ["docs/guide/tutorial.md", "docs/guide/bindings.md"]) {
   });
 }
 
-test(
-  "the service of docs/guide/graceful-shutdown.md exits on SIGTERM and leaves nothing behind",
-  needsPosix("bash"),
-  async (t) => {
-    const server = await TestServer.start();
-    t.after(() => server.stop());
-    const { folder, localize, newTerminal } = await createSandbox(t);
-    const { code } = blocksOf(read("docs/guide/graceful-shutdown.md")).find(({ language }) => language === "js");
-    writeFileSync(join(folder, "page.mjs"), localize(adaptTo(server, code)));
-    const terminal = newTerminal();
-    await terminal.run("node page.mjs &", { output: /^started\n$/ });
-    await terminal.run("kill $! && wait $!", { output: /^stopped\n$/ });
-    await server.assertNoLeaks();
-  },
-);
+for (const { page, lastOutput } of [
+  { page: "docs/guide/graceful-shutdown.md", lastOutput: /^stopped\n$/ },
+  { page: "docs/guide/client.md", lastOutput: /^childrenChanged \/workers\n$/ },
+  { page: "packages/client/README.md", lastOutput: /^deleted .*worker-\d+\n$/ },
+]) {
+  for (const signal of ["SIGINT", "SIGTERM"]) {
+    test(`the service of ${page} exits on ${signal} and leaves nothing behind`, needsPosix("bash"), async (t) => {
+      const server = await TestServer.start();
+      t.after(() => server.stop());
+      const { folder, localize, newTerminal } = await createSandbox(t);
+      const { code } = blocksOf(read(page)).find(({ language }) => language === "js");
+      // A service that ends with a watch prints nothing before it waits.
+      const program = code
+        .replace("127.0.0.1:2181", "zk1:2181")
+        .replace(/await zk\.addWatch\(.*\)(?=\) \{)/, '($&.finally(() => console.log("started")))');
+      writeFileSync(join(folder, "page.mjs"), localize(adaptTo(server, program)));
+      const terminal = newTerminal();
+      await terminal.run("node page.mjs &", { output: /^started\n$/ });
+      await terminal.run(`kill -s ${signal} $! && wait $!`, { output: lastOutput });
+      await server.assertNoLeaks();
+    });
+  }
+}
+
+test("each sample that handles SIGTERM also handles Ctrl-C", () => {
+  const pages = [...new Set([...allPages(), ...packageReadmes()])];
+  const examples = readdirSync(new URL("../../examples", import.meta.url), { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".mjs") && !name.includes("node_modules"))
+    .map((name) => ({ path: name, code: read(join("examples", name)) }));
+  const incomplete = [...pages.flatMap((path) => blocksOf(read(path)).map(({ code }) => ({ path, code }))), ...examples]
+    .filter(({ code }) => code.includes('"SIGTERM"') !== code.includes('"SIGINT"'))
+    .map(({ path }) => path);
+  assert.deepEqual(incomplete, []);
+});
 
 test(
   "the Vivarium examples of docs/guide/redis.md take a lock, run a job and exit on SIGTERM",
@@ -102,11 +128,7 @@ test("examples/mail-queue.mjs skips a duplicate, and retries a job until it is a
 });
 
 test("JavaScript and TypeScript samples are at most 80 columns wide, which is what the site has space for", () => {
-  const packages = new URL("../../packages/", import.meta.url);
-  const readmes = readdirSync(packages)
-    .filter((name) => existsSync(new URL(`${name}/README.md`, packages)))
-    .map((name) => `packages/${name}/README.md`);
-  const tooWide = [...allPages().filter((page) => page.startsWith("docs/")), ...readmes].flatMap((page) =>
+  const tooWide = [...allPages().filter((page) => page.startsWith("docs/")), ...packageReadmes()].flatMap((page) =>
     blocksOf(read(page))
       .filter(({ language }) => /^(m?[jt]sx?|javascript|typescript)$/.test(language))
       .flatMap(({ code }) => code.split("\n"))

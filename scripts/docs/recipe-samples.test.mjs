@@ -24,6 +24,7 @@ const queueAt = (zk, path, options = {}) => new recipes.Queue(zk, path, { codec:
  * @property {(zk: client.ZooKeeper) => Promise<unknown>} [before] What another process has done before.
  * @property {(zk: client.ZooKeeper) => Promise<unknown>} [meanwhile] What another process does once the sample waits.
  * @property {string} [creates] A node that exists afterwards.
+ * @property {string} [deletes] A node that does not exist afterwards.
  */
 
 /** @type {Record<string, Scenario[]>} The scenario of each sample, by page and in page order. */
@@ -78,7 +79,15 @@ const SCENARIOS = {
     },
     { output: /^$/, creates: "/queues/reminders" },
   ],
-  "rate-limiter": [{ output: /calling the partner's API/ }],
+  "rate-limiter": [
+    { output: /calling the partner's API/ },
+    {
+      // The virtual clock is years behind `Date.now()`, so this limiter is idle.
+      before: (zk) => new recipes.RateLimiter(zk, "/limits/users/ada", { limit: 1 }).acquire(),
+      output: /^$/,
+      deletes: "/limits/users/ada",
+    },
+  ],
   "read-write-lock": [{ output: /rebuilding .* \d+\nexporting/ }],
   semaphore: [{ processes: 4, output: /(running .*\n){4}/ }],
   "set-partitioner": [{ output: /(syncing tenant-\d with token \d+\n){6}/ }],
@@ -86,7 +95,10 @@ const SCENARIOS = {
   "two-phase-commit": [{ output: /commit the charge of 30/ }],
 };
 
+const SIGNALS = ["SIGINT", "SIGTERM"];
 const LIMIT_MS = 3 * 60 * 60_000;
+/** The time that a program has to end its session after a signal. */
+const SHUTDOWN_MS = 1000;
 const AsyncFunction = Object.getPrototypeOf(async () => {}).constructor;
 const require = createRequire(import.meta.url);
 const api = publicApi();
@@ -146,8 +158,8 @@ function start(server, code, globals) {
   return run((specifier) => modules[specifier] ?? require(specifier), ...Object.values(globals));
 }
 
-/** Rejects unless the sample prints its output without a warning. A program must then clean up and end on SIGTERM. */
-async function check({ code, isProgram, scenario }) {
+/** Rejects unless the sample prints its output without a warning. A program must then clean up and end on `signal`. */
+async function check({ code, isProgram, scenario }, signal = "SIGINT") {
   const server = await TestServer.start({ time: "virtual", settings: { extendedTypesEnabled: true } });
   const until = (promise) => server.advanceUntil(promise, { limitMs: LIMIT_MS });
   const events = new EventEmitter();
@@ -170,12 +182,16 @@ async function check({ code, isProgram, scenario }) {
     await server.advance(1000);
     await until(Promise.resolve(scenario.meanwhile?.(other)));
     await server.advance(1000);
-    await until(Promise.race([printed, ended]));
+    // A program that is expected to print nothing gets the signal while it waits.
+    if (!(isProgram && scenario.output.test(output))) await until(Promise.race([printed, ended]));
     assert.match(output, scenario.output);
     if (scenario.creates !== undefined) assert.ok(server.node(scenario.creates), `${scenario.creates} is missing`);
+    if (scenario.deletes !== undefined) assert.equal(server.node(scenario.deletes), undefined);
     if (isProgram) {
-      events.emit("SIGTERM");
-      await until(ended);
+      events.emit(signal);
+      assert.equal(events.listenerCount(signal), 0, `a second ${signal} must kill the process`);
+      await server.advanceUntil(ended, { limitMs: SHUTDOWN_MS });
+      await server.advance(SHUTDOWN_MS);
       await until(other.close());
       await server.assertNoLeaks();
     } else {
@@ -202,11 +218,27 @@ test("each recipe's page begins with a TypeScript program, and each sample has a
 
 test("the samples have no type errors", () => assert.deepEqual(sampleTypeProblems(samples), []));
 
-for (const sample of samples) test(`${sample.label} runs`, () => check(sample));
+for (const sample of samples) {
+  if (!sample.isProgram) test(`${sample.label} runs`, () => check(sample));
+  else for (const signal of SIGNALS) test(`${sample.label} runs, and ends on ${signal}`, () => check(sample, signal));
+}
+
+const programOf = (page) => samples.find(({ label }) => label === `docs/recipes/${page}.md, sample 1`);
+
+for (const signal of SIGNALS) {
+  test(`a member that waits at the double barrier ends its session on ${signal}`, () =>
+    check({ ...programOf("double-barrier"), scenario: { output: /^$/ } }, signal));
+}
+
+test("the configuration sample ignores a value of the wrong type, and warns about it", async () => {
+  const meanwhile = (zk) => zk.create("/config/limits", '{"connections":"many"}', { makeParents: true });
+  const scenario = { meanwhile, output: /^limit: 10\n$/ };
+  await assert.rejects(check({ ...programOf("configuration"), scenario }), /connections: .*expected number/);
+});
 
 /** Returns the first sample of a page with one change. */
 function broken(page, from, to) {
-  const sample = samples.find(({ label }) => label === `docs/recipes/${page}.md, sample 1`);
+  const sample = programOf(page);
   assert.ok(sample.code.includes(from), from);
   return { ...sample, code: sample.code.replace(from, to) };
 }
@@ -220,7 +252,9 @@ for (const { defect, page, from, to = "", error } of [
   { defect: "throws", page: "mutex", from: 'await zk.ensurePath("/report");', error: { name: "NoNodeError" } },
   { defect: "prints something else", page: "transact", from: "+ 1", to: "+ 5", error: /did not match/ },
   { defect: "leaves its client open", page: "mutex", from: "await zk.close();", error: /session/ },
-  { defect: "ignores SIGTERM", page: "queue", from: ", signal: shutdown.signal", error: /virtual/ },
+  { defect: "ignores its signal", page: "queue", from: ", signal: shutdown.signal", error: /virtual/ },
+  { defect: "handles only SIGTERM", page: "leader-latch", from: '.once("SIGINT", onSignal)', error: /session/ },
+  { defect: "survives a second Ctrl-C", page: "group", from: "process.once", to: "process.on", error: /second/ },
   { defect: "fails in the background", page: "queue", from: "attempt}`);", to: "attempt}`); oops();", error: /oops/ },
 ]) {
   test(`a sample that ${defect} fails the check`, () => assert.rejects(check(broken(page, from, to)), error));

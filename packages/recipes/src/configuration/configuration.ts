@@ -12,8 +12,8 @@ import { NodeWriter, put } from "./node-writer.ts";
 /** Options for {@link Configuration}. */
 export interface ConfigurationOptions<T> extends BackgroundOptions, JournalOptions {
   /**
-   * Encodes and validates the value: `schema(…)` with any Standard Schema validator, `json()`, `text`, or a custom
-   * codec.
+   * Encodes and validates the value: `schema(…)` with any Standard Schema validator, or a custom codec. `json()`
+   * accepts any JSON, and `text` any text.
    */
   codec: DataCodec<T>;
   /** The value to use while the node is missing or empty. */
@@ -59,8 +59,9 @@ export interface Rollout<T> {
  * Both nodes are cached as of one zxid, so no process falls back to the old value when a rollout completes.
  *
  * @example
+ * declare const limitsSchema: StandardSchema<unknown, { connections: number }>; // From Zod or Valibot, for example.
  * const limits = new Configuration(zk, "/config/limits", {
- *   codec: json<{ connections: number }>(),
+ *   codec: schema(limitsSchema),
  *   initial: { connections: 10 },
  * });
  * await limits.start();

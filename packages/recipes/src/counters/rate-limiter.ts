@@ -78,6 +78,8 @@ const bucketCodec: DataCodec<Bucket> = {
  * the leader's clock, so clock skew between clients has no effect. If that clock goes back by more than ten seconds, the
  * limiter logs a warning and continues from its latest reservation.
  *
+ * The node is persistent, so a limiter per user leaves a node per user. docs/recipes/rate-limiter.md shows how to delete them.
+ *
  * Experimental: it can change in a minor release; see docs/reference/versioning.md.
  * @experimental
  * @see https://en.wikipedia.org/wiki/Generic_cell_rate_algorithm
