@@ -12,8 +12,8 @@ import { NodeWriter, put } from "./node-writer.ts";
 /** Options for {@link Configuration}. */
 export interface ConfigurationOptions<T> extends BackgroundOptions, JournalOptions {
   /**
-   * Encodes and validates the value: `schema(…)` with any Standard Schema validator, `json()`, `text`, or a custom
-   * codec.
+   * Encodes and validates the value: `schema(…)` with any Standard Schema validator, or a custom codec. `json()`
+   * accepts any JSON, and `text` any text.
    */
   codec: DataCodec<T>;
   /** The value to use while the node is missing or empty. */
@@ -62,8 +62,9 @@ export interface Rollout<T> {
  * It can be called again after `set` has replaced that value. Once started, a configuration keeps its last valid value.
  *
  * @example
+ * declare const limitsSchema: StandardSchema<unknown, { connections: number }>; // From Zod or Valibot, for example.
  * const limits = new Configuration(zk, "/config/limits", {
- *   codec: json<{ connections: number }>(),
+ *   codec: schema(limitsSchema),
  *   initial: { connections: 10 },
  * });
  * await limits.start();
