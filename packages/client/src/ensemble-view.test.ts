@@ -49,6 +49,7 @@ test("reports each member's role, epoch and lag, and the last contact of an unre
     firstView.map(({ lastContactMs }) => (lastContactMs ?? 0) >= fromMs),
     [true, true, true, true, false, false, false],
   );
+  assert.match(firstView[4]?.problem ?? "", /^not reachable \(connect ECONNREFUSED 127\.0\.0\.1:\d+\)$/);
   const previous = firstView.map((server) => ({ ...server, lastContactMs: 7 }));
   const secondView = await viewMembers(membership.members, { ...options, previous });
   assert.deepEqual(

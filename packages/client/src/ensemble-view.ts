@@ -9,7 +9,13 @@ import { NodeClock, type TlsOptions } from "@vivarium/core/runtime";
 import { formatHost, parseConnectString } from "./connect-string.ts";
 import { copyValue } from "./copy-arguments.ts";
 import type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
-import { AbortError, AuthFailedError, NoAuthError, SessionClosedRequireSaslAuthError } from "./errors.ts";
+import {
+  AbortError,
+  AuthFailedError,
+  NoAuthError,
+  RequestTimeoutError,
+  SessionClosedRequireSaslAuthError,
+} from "./errors.ts";
 import { HTTP_PORT_PROBLEM } from "./exchange.ts";
 import { fourLetterWord } from "./four-letter-word.ts";
 import { ARRAY, OBJECT, type OptionTypes, objectWith, POSITIVE, SIGNAL, STRING } from "./known-options.ts";
@@ -232,7 +238,12 @@ async function queryServer(target: QueryTarget, options: QueryOptions): Promise<
     };
   } catch (error) {
     if (error instanceof AbortError) throw error;
-    return { ...unreachable, problem: (error as Error).message };
+    const { message, cause } = error as Error;
+    if (error instanceof RequestTimeoutError) {
+      return { ...unreachable, problem: `not reachable (no response from ${client} within ${timeoutMs} ms)` };
+    }
+    // Only a failed connection has a cause.
+    return { ...unreachable, problem: cause instanceof Error ? `not reachable (${cause.message})` : message };
   }
 }
 

@@ -111,7 +111,7 @@ export async function fourLetterWord(
     connection.onClose = (error) => {
       stopWaiting();
       if (error === null || chunks.length > 0) resolve(Buffer.concat(chunks).toString("utf8"));
-      else reject(new Error(`cannot send ${word} to ${formatHost(host)}: ${error.message}`, { cause: error }));
+      else reject(new Error(`${formatHost(host)} is not reachable: ${error.message}`, { cause: error }));
     };
   });
 }
