@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { CreateMode, Perms, text, type ZooKeeper } from "@vivarium/client";
 import {
   type BaseQueue,
+  ClusterJob,
   DelayQueue,
   Group,
   LeaderLatch,
@@ -13,6 +14,7 @@ import {
   ReadWriteLock,
   Semaphore,
   ServiceDiscovery,
+  SetPartitioner,
   ShardedQueue,
 } from "@vivarium/recipes";
 import type { Responses } from "./responses.ts";
@@ -218,10 +220,10 @@ test("the overview counts the items of each kind of queue, also of an idle one",
   const idle = new Queue(zk, "/q/idle", options);
   await idle.put("a");
   await (await idle.take()).done();
-  const busy = { items: 4, running: 1, dead: 1 };
+  const busy = { items: 4, running: 1, dead: 1, stalledMs: null };
   assert.deepEqual((await overviewOf(fixture)).queues, [
     { path: "/q/flat", ...busy },
-    { path: "/q/idle", items: 0, running: 0, dead: 0 },
+    { path: "/q/idle", items: 0, running: 0, dead: 0, stalledMs: null },
     { path: "/q/nested", ...busy },
     { path: "/q/sharded", ...busy },
   ]);
@@ -262,7 +264,7 @@ test("the overview searches folders whose names end like sequential nodes", asyn
   await fixture.server.seed({ "/accounts/111111111111": "data" });
   await new Queue(await fixture.server.connect(), "/accounts/222222222222/jobs", { codec: text }).put("a");
   const { queues } = await overviewOf(fixture);
-  assert.deepEqual(queues, [{ path: "/accounts/222222222222/jobs", items: 1, running: 0, dead: 0 }]);
+  assert.deepEqual(queues, [{ path: "/accounts/222222222222/jobs", items: 1, running: 0, dead: 0, stalledMs: null }]);
 });
 
 test("locks with huge names make the search incomplete, and do not exhaust the gateway's memory", async (t) => {
@@ -278,11 +280,12 @@ test("locks with huge names make the search incomplete, and do not exhaust the g
   assert.equal(isComplete, false);
 });
 
-test("the overview has the leaders, and only the locks for which a client waits", async (t) => {
+test("the overview has the leaders, and the locks that are held", async (t) => {
   const fixture = await startGateway(t);
   const zk = await fixture.server.connect();
-  await new Mutex(zk, "/quiet").acquire();
-  await new Semaphore(zk, "/spare", { limit: 2 }).acquire();
+  await new Mutex(zk, "/quiet", { holder: "a" }).acquire();
+  await (await new Mutex(zk, "/released").acquire()).release();
+  await new Semaphore(zk, "/spare", { limit: 2, holder: "a" }).acquire();
   for (const [index, holder] of ["a", "b", "c"].entries()) {
     await new LeaderLatch(zk, "/election", { holder, onError: ignore }).start();
     const acquired = [new Mutex(zk, "/mutex", { holder }), new Semaphore(zk, "/slots", { limit: 1, holder })].map(
@@ -297,9 +300,193 @@ test("the overview has the leaders, and only the locks for which a client waits"
   assert.deepEqual(elections, [{ path: "/election", type: "election", ...contended }]);
   assert.deepEqual(locks, [
     { path: "/mutex", type: "lock", ...contended },
+    { path: "/quiet", type: "lock", ...contended, waiting: 0 },
     { path: "/slots/leases", type: "semaphore", ...contended },
+    { path: "/spare/leases", type: "semaphore", ...contended, waiting: 0 },
   ]);
 });
+
+test("the overview has the members and the locks of a SetPartitioner", async (t) => {
+  const fixture = await startGateway(t);
+  const items = Array.from({ length: 12 }, (_, index) => `shard-${index}`);
+  const stop = new AbortController();
+  const runs: Promise<void>[] = [];
+  for (const name of ["a", "b", "c"]) {
+    const partitioner = new SetPartitioner(await fixture.server.connect(), "/shards", items, { name });
+    runs.push(partitioner.run(ignore, { signal: stop.signal }));
+  }
+  await fixture.server.advance(1000);
+  const { groups, locks } = await overviewOf(fixture);
+  stop.abort();
+  await Promise.all(runs);
+  assert.deepEqual(groups, [{ path: "/shards/members", members: 3, names: ["a", "b", "c"] }]);
+  assert.equal(
+    locks
+      .map(({ holder }) => holder)
+      .sort()
+      .join(""),
+    "aaaabbbbcccc",
+  );
+});
+
+test("the overview of thousands of held locks is bounded, and says that it is incomplete", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  const options = { mode: CreateMode.EPHEMERAL_SEQUENTIAL, makeParents: true };
+  await Promise.all(Array.from({ length: 2000 }, (_, index) => zk.create(`/locks/${index}a/lock-`, "a", options)));
+  await new Group(zk, "/workers").join("a");
+  const { locks, groups, isComplete } = await overviewOf(fixture);
+  assert.ok(locks.length > 100 && locks.length <= 1000, `${locks.length} locks`);
+  assert.deepEqual([groups.length, isComplete], [1, false]);
+});
+
+const ephemerals = (zk: ZooKeeper, names: readonly string[]) =>
+  Promise.all(names.map((name) => zk.create(`/g/${name}`, "data", { mode: CreateMode.EPHEMERAL, makeParents: true })));
+const numbered = (count: number) => Array.from({ length: count }, (_, index) => `m${100 + index}`);
+
+const groups: readonly [
+  title: string,
+  fill: (zk: ZooKeeper) => Promise<unknown>,
+  members?: number,
+  names?: string[],
+][] = [
+  ["a kazoo party", (zk) => new Group(zk, "/g", { format: "kazoo" }).join("ada"), 1, ["ada"]],
+  ["a large group", (zk) => ephemerals(zk, numbered(100)), 100, numbered(5)],
+  ["a member with a long name", (zk) => ephemerals(zk, ["a".repeat(5000)]), 1, ["a".repeat(64)]],
+  ["the locks of a queue", (zk) => ephemerals(zk, ["queue-0000000001", "queue-0000000001.0123456789abcdef"])],
+  ...[5, 40].map((count): (typeof groups)[number] => [
+    `${count} ephemeral nodes beside a folder`,
+    (zk) => ephemerals(zk, numbered(count)).then(() => zk.ensurePath("/g/z/config")),
+  ]),
+];
+
+for (const [title, fill, members, names] of groups) {
+  test(`the overview shows ${title} as ${names ? "a group, with its first names" : "no group"}`, async (t) => {
+    const fixture = await startGateway(t);
+    await fill(await fixture.server.connect());
+    assert.deepEqual((await overviewOf(fixture)).groups, names ? [{ path: "/g", members, names }] : []);
+  });
+}
+
+test("a cluster job is shown with its last run, also when no process runs it, and other times are no jobs", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  const stop = new AbortController();
+  let lastRunMs = 0;
+  const job = (tick: Date) => {
+    lastRunMs = tick.getTime();
+    stop.abort();
+  };
+  await fixture.server.advanceUntil(
+    new ClusterJob(zk, "/jobs/report", { everyMs: 1000 }).run(job, { signal: stop.signal }),
+  );
+  const { data } = await zk.getData("/jobs/report");
+  const others = { number: `${lastRunMs}`, date: new Date(lastRunMs).toISOString(), bad: `${data}`.replace("-", "x") };
+  for (const [name, value] of Object.entries(others)) {
+    await zk.create(`/jobs/${name}`, value);
+    assert.equal(await viewOf(fixture, `/jobs/${name}`), null);
+  }
+  await new Mutex(zk, "/jobs/report/mutex").acquire();
+  const { jobs, locks } = await overviewOf(fixture);
+  assert.deepEqual([jobs, locks.length], [[{ path: "/jobs/report", lastRunMs }], 1]);
+  assert.deepEqual(await viewOf(fixture, "/jobs/report"), { type: "job", lastRunMs });
+
+  await fixture.server.seed(Object.fromEntries(numbered(300).map((name) => [`/tenants/${name}`, `${data}`])));
+  assert.equal((await overviewOf(fixture)).jobs.length, 301);
+});
+
+const MINUTE_MS = 60_000;
+/** Long enough for the gateway to conclude that no item is being removed. */
+const QUIET_MS = 16_000;
+
+async function filled<Kind extends Queue<string> | ShardedQueue<string>>(queue: Kind, count = 5): Promise<Kind> {
+  for (let index = 0; index < count; index++) await queue.put("a");
+  return queue;
+}
+const plain = (zk: ZooKeeper, options = {}) => filled(new Queue(zk, "/q", { codec: text, ...options }));
+const sharded = (zk: ZooKeeper, count = 5) => filled(new ShardedQueue(zk, "/q", { codec: text, shardItems: 1 }), count);
+const finishOne = async (queue: BaseQueue<string>) => (await queue.take()).done();
+const rawEntry = (zk: ZooKeeper, prefix = "queue-", options = {}) =>
+  zk.create(`/q/${prefix}`, "a", { mode: CreateMode.PERSISTENT_SEQUENTIAL, makeParents: true, ...options });
+const dueIn = (zk: ZooKeeper, ms: number) =>
+  rawEntry(zk, `queue-|${(zk.environment.clock.wallMs() + ms).toString(16).toUpperCase()}|`);
+const ADMIN_ONLY = [{ perms: Perms.ADMIN, id: { scheme: "world", id: "anyone" } }];
+
+/**
+ * `fill` runs ten minutes before the first look, and a function that it returns runs before each look. `minutes` is how
+ * long the queue is reported to be stalled at each of two looks.
+ */
+const stalls: readonly [title: string, minutes: (number | null)[], fill: (zk: ZooKeeper) => Promise<unknown>][] = [
+  ["has never had a worker", [10, 10], plain],
+  ["is in kazoo's format and has no worker", [10, 10], (zk) => plain(zk, { format: "kazoo" })],
+  ["has 40 shards and no worker", [10, 10], (zk) => sharded(zk, 40)],
+  ["was filled by Curator and has no worker", [10, 10], rawEntry],
+  ["has lost its worker", [null, 10], async (zk) => finishOne(await plain(zk))],
+  ["has shards and has lost its worker", [null, 10], async (zk) => finishOne(await sharded(zk))],
+  [
+    "has a producer and has lost its worker",
+    [null, 10],
+    async (zk) => {
+      const queue = await plain(zk);
+      await finishOne(queue);
+      return () => queue.put("a");
+    },
+  ],
+  ["has a long job running", [null, null], async (zk) => (await plain(zk)).take()],
+  ["has shards and a long job running", [null, null], async (zk) => (await sharded(zk, 40)).take()],
+  ["has a job running with another lockPath", [null, null], async (zk) => (await plain(zk, { lockPath: "/l" })).take()],
+  ["has a worker between two items", [null, null], (zk) => plain(zk).then((queue) => () => finishOne(queue))],
+  [
+    "has shards and a worker between two items",
+    [null, null],
+    (zk) => sharded(zk).then((queue) => () => finishOne(queue)),
+  ],
+  [
+    "has a slow Curator consumer without locks",
+    [null, null],
+    (zk) => Promise.all([rawEntry(zk), rawEntry(zk)]).then(([{ path }]) => zk.delete(path)),
+  ],
+  ["has only new items", [null, null], async (zk) => () => rawEntry(zk)],
+  ["has a new item with an old due time", [null, null], async (zk) => () => dueIn(zk, -60 * MINUTE_MS)],
+  ["has an item that is not due", [null, null], (zk) => dueIn(zk, 60 * MINUTE_MS)],
+  ["has an item that has just become due", [null, null], (zk) => dueIn(zk, 10 * MINUTE_MS - 1000)],
+  [
+    "has an item that is overdue, behind 1,500 that are not due",
+    [3, 3],
+    (zk) => Promise.all(Array.from({ length: 1501 }, (_, index) => dueIn(zk, (index < 1500 ? 60 : 7) * MINUTE_MS))),
+  ],
+  [
+    "has an item that is backing off",
+    [null, null],
+    async (zk) => {
+      const queue = await filled(new Queue(zk, "/q", { codec: text, retryDelayMs: 60 * MINUTE_MS }), 1);
+      await (await queue.take()).fail(new Error("failed"));
+    },
+  ],
+  [
+    "has locks that the caller may not list",
+    [null, null],
+    (zk) => plain(zk).then(() => zk.setACL("/q-locks", ADMIN_ONLY)),
+  ],
+  ["has an item that the caller may not read", [null, null], (zk) => rawEntry(zk, "queue-", { acl: ADMIN_ONLY })],
+];
+
+for (const [title, minutes, fill] of stalls) {
+  test(`a queue that ${title} is ${minutes[1] === null ? "not " : ""}stalled`, async (t) => {
+    const fixture = await startGateway(t);
+    const beforeLook = await fill(await fixture.server.connect());
+    const seen = [];
+    for (const ms of [10 * MINUTE_MS, QUIET_MS]) {
+      await fixture.server.advance(ms);
+      if (typeof beforeLook === "function") await beforeLook();
+      const stalledMs = (await overviewOf(fixture)).queues[0]?.stalledMs;
+      const { recipe } = (await (await fixture.send("GET", "/v1/recipes/q")).json()) as Responses["recipes"];
+      assert.equal(recipe?.type === "queue" && recipe.stalledMs, stalledMs);
+      seen.push(stalledMs && Math.floor(stalledMs / MINUTE_MS));
+    }
+    assert.deepEqual(seen, minutes);
+  });
+}
 
 test("the overview shows nothing of what the caller may not read, and says that it is incomplete", async (t) => {
   const fixture = await startGateway(t);
@@ -311,6 +498,8 @@ test("the overview shows nothing of what the caller may not read, and says that 
     queues: [],
     elections: [],
     locks: [],
+    groups: [],
+    jobs: [],
     isComplete: false,
   });
 });

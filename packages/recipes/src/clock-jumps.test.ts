@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { type Clock, text, type ZooKeeper } from "@vivarium/client";
 import { ClusterJob, type ClusterJobOptions, DelayQueue, RateLimiter } from "./index.ts";
+import { claimedTick } from "./leadership/claimed-tick.ts";
 import { recipeTest, type TestContext } from "./testing/recipe-test.ts";
 
 const MINUTE_MS = 60_000;
@@ -140,7 +141,7 @@ recipeTest("a late process does not repeat its tick when it resets the job's nod
   const tickMs = serverNowMs(context) + 1000;
   // Another process has run the tick, and then one with the clock ahead, while this one was paused.
   job.ticks.push({ atMs: tickMs, lateMs: 0 });
-  await zk.create("/job", String(tickMs + 8 * HOUR_MS));
+  await zk.create("/job", tickMs + 8 * HOUR_MS, { codec: claimedTick });
   server.pause();
   await advance(3000);
   server.resume();

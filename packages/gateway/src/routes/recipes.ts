@@ -20,6 +20,13 @@ const LISTED_NODE_BYTES = 8192;
 const PATHS_PER_ROW = 5;
 
 const unixTime = z.int().nullable().describe("Unix time in milliseconds.");
+const lastRunMs = z.int().describe("The last tick that a process has claimed, as Unix time in milliseconds.");
+const stalledMs = z
+  .int()
+  .nullable()
+  .describe(
+    "For how many milliseconds an item has been due, if that is a minute or more and no consumer is active. Otherwise null. If the queue has had a consumer, this takes two requests that are 15 s apart.",
+  );
 const summaryShape = {
   path: z.string(),
   session: z.string().nullable().describe("The owner of an ephemeral node. Null for other nodes."),
@@ -69,10 +76,12 @@ const Recipe = z.discriminatedUnion("type", [
     contenders: z.array(z.object({ ...summaryShape, isHolder: z.boolean(), isShared: z.boolean() })),
   }),
   z.object({ type: z.literal("group"), total: z.int(), members: z.array(z.object(summaryShape)) }),
+  z.object({ type: z.literal("job"), lastRunMs }),
   z.object({
     type: z.literal("queue"),
     path: z.string().describe("The path of the queue, also if that of its locks or dead letters was requested."),
     oldestMs: unixTime,
+    stalledMs,
     waiting: itemsOf({}),
     delayed: itemsOf({ dueMs: z.number().describe("Unix time in milliseconds.") }),
     running: itemsOf({ consumer: z.object(summaryShape).nullable() }),
@@ -94,6 +103,8 @@ function recipeJson(view: RecipeView): z.output<typeof Recipe> {
       return { ...view, instances: view.instances.map(nodeJson) };
     case "group":
       return { ...view, members: view.members.map(nodeJson) };
+    case "job":
+      return view;
     case "queue": {
       const { waiting, delayed, running, dead } = view;
       const runningItems = running.items.map((item) => ({
@@ -119,7 +130,7 @@ const inspect = route({
   method: "GET",
   address: "/v1/recipes",
   takesNodePath: true,
-  summary: "Describe a node as the service, election, lock, group or queue whose layout it has",
+  summary: "Describe a node as the service, election, lock, group, queue or cluster job whose layout it has",
   query: z.strictObject({
     ...consistencyParameters,
     limit: integerParameter(1, MAX_LISTED)
@@ -186,17 +197,26 @@ export const OverviewResponse = ServicesResponse.extend({
       items: count.describe("The items that are waiting, delayed or running. Each count is null if it is unknown."),
       running: count,
       dead: count,
+      stalledMs,
     }),
   ),
   elections: z.array(FoundContenders),
-  locks: z.array(FoundContenders).describe("The locks and semaphores for which a client waits."),
+  locks: z.array(FoundContenders).describe("The locks and semaphores that are held."),
+  groups: z.array(
+    z.object({
+      path: z.string(),
+      members: z.int(),
+      names: z.array(z.string()).describe("The names of up to 5 members, cut to 64 characters."),
+    }),
+  ),
+  jobs: z.array(z.object({ path: z.string(), lastRunMs })),
 });
 
 const overview = route({
   method: "GET",
   address: "/v1/overview",
   takesNodePath: true,
-  summary: "List the services, queues, elections and contended locks in a subtree",
+  summary: "List the services, queues, elections, held locks, groups and cluster jobs in a subtree",
   query: z.strictObject(consistencyParameters),
   responses: { 200: { doc: "Each list is sorted by path.", schema: OverviewResponse } },
   run: ({ zk, path, query, walks, exchange }) =>

@@ -17,7 +17,8 @@ export interface GroupOptions extends BackgroundOptions {
   acl?: ACL[] | undefined;
 }
 
-const PARTY = "__party__";
+/** Part of the node name of each member of a kazoo party, whose data is the member's name. */
+export const PARTY = "__party__";
 const JOIN_EXAMPLE = 'group.join("name", "data", { timeoutMs: 5000 })';
 
 /**

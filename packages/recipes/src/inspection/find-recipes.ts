@@ -1,9 +1,11 @@
-/** A bounded search of a subtree for the services, queues, elections and contended locks of applications. */
+/** A bounded search of a subtree for the services, queues, elections, held locks, groups and jobs of applications. */
 import { childPath, NoAuthError, NoNodeError } from "@vivarium/client";
 import { parentOf } from "@vivarium/client/internal";
+import { PARTY } from "../groups/group.ts";
 import { NodeNames } from "../locking/index.ts";
 import { semaphoreMutexOf } from "../locks/holder-count.ts";
 import { isOwnershipName } from "../queues/claim.ts";
+import { parseAnyEntry } from "../queues/entry-names.ts";
 import { queueNodesOf } from "../queues/queue-options.ts";
 import { type ContendersView, contendersView, isWaiter } from "./contender-views.ts";
 import { FairSteps } from "./fair-steps.ts";
@@ -12,11 +14,14 @@ import {
   type ChildrenSample,
   type Inspection,
   type InspectionOptions,
+  type QueueLayout,
   readEach,
   readIfExists,
   sampleChildren,
   startInspection,
 } from "./inspection.ts";
+import { jobView } from "./job-view.ts";
+import { measureStall } from "./queue-stall.ts";
 import { countQueue, type QueueCounts, queueWith } from "./queue-view.ts";
 import { hasInstances } from "./service-views.ts";
 
@@ -29,14 +34,29 @@ export interface FoundContenders {
   readonly holder: string | null;
 }
 
+interface FoundQueue extends QueueCounts {
+  /** See {@link measureStall}. */
+  stalledMs: number | null;
+}
+
+interface FoundGroup {
+  readonly path: string;
+  readonly members: number;
+  /** The start of the names of a few members, sorted. */
+  readonly names: string[];
+}
+
 /** Each list is sorted by path. */
 export interface FoundRecipes {
   /** A service without instances is recognized only beside another, or directly below a known base path. */
   readonly services: { readonly path: string; readonly instances: number }[];
-  readonly queues: QueueCounts[];
+  readonly queues: FoundQueue[];
   readonly elections: FoundContenders[];
-  /** Only the locks and semaphores for which a client waits. */
+  /** The locks and semaphores that are held. */
   readonly locks: FoundContenders[];
+  /** The nodes that are no other recipe, and whose children are all ephemeral. */
+  readonly groups: FoundGroup[];
+  readonly jobs: { readonly path: string; readonly lastRunMs: number }[];
   /** False if the subtree is too large to search completely, or if the caller may not read a part of it. */
   readonly isComplete: boolean;
 }
@@ -44,6 +64,12 @@ export interface FoundRecipes {
 /** A step visits a node, or lists up to `NAMES_PER_STEP` names. It takes a few requests. */
 const MAX_STEPS = 1000;
 const NAMES_PER_STEP = 256;
+/** The estimated memory of that many ordinary names. */
+const BYTES_PER_STEP = 48 << 10;
+/** The number of children that a step examines to recognize a group. */
+const MEMBERS_PER_STEP = 4;
+const MAX_MEMBER_NAMES = 5;
+const MAX_MEMBER_NAME_LENGTH = 64;
 const CONCURRENT_STEPS = 8;
 /** The number of children in the first listing of a folder. Each further listing has eight times as many. */
 const FIRST_LISTING = 32;
@@ -82,7 +108,9 @@ class Search {
   readonly #inspection: Inspection;
   readonly #top: string;
   readonly #services: FoundRecipes["services"] = [];
-  readonly #queues: QueueCounts[] = [];
+  readonly #queues: FoundQueue[] = [];
+  readonly #groups: FoundGroup[] = [];
+  readonly #jobs: FoundRecipes["jobs"] = [];
   readonly #contenders: FoundContenders[] = [];
   #stepsLeft = MAX_STEPS;
   #hasSkipped = false;
@@ -114,7 +142,9 @@ class Search {
       services: byPath(services),
       queues: byPath(this.#queues),
       elections: byPath(this.#contenders.filter(({ type }) => type === "election")),
-      locks: byPath(locks.filter(({ waiting }) => waiting > 0)),
+      locks: byPath(locks),
+      groups: byPath(this.#groups),
+      jobs: byPath(this.#jobs),
       isComplete: steps.isEmpty && !this.#hasSkipped,
     };
   }
@@ -150,26 +180,62 @@ class Search {
     return children;
   }
 
-  /** Records the node if it is a recipe. Returns whether it is one. */
+  /** Records the node if it is a recipe. Returns whether the nodes below it belong to that recipe. */
   async #recognize(path: string, children: ChildrenSample): Promise<boolean> {
     const { zk } = this.#inspection;
     const { names, total, stat } = children;
+    const job = await jobView(zk, path, stat);
+    if (job !== null) this.#jobs.push({ path, lastRunMs: job.lastRunMs });
     const queue = await queueWith(zk, path, children);
     const waiter = names.find(isWaiter);
     if (queue !== null && (queue.isNested || !(await this.#hasQueueLocks(path, names)))) {
-      const shardCount = queue.isSharded ? names.length : 0;
-      this.#stepsLeft -= shardCount;
-      this.#queues.push(await countQueue(zk, queue, children));
+      await this.#addQueue(queue, children);
     } else if (waiter !== undefined && (await this.#isEphemeral(path, waiter)) !== false) {
       await this.#addContenders(path, total);
     } else if (
       total === 0 ? stat.dataLength === 0 && stat.ephemeralOwner === 0n : await hasInstances(zk, path, names)
     ) {
       this.#services.push({ path, instances: total });
+    } else if (await this.#isGroup(path, children)) {
+      await this.#addGroup(path, children);
     } else {
       return false;
     }
     return true;
+  }
+
+  async #addQueue(layout: QueueLayout, children: ChildrenSample): Promise<void> {
+    this.#stepsLeft -= layout.isSharded ? children.names.length : 0;
+    const queue: FoundQueue = { ...(await countQueue(this.#inspection.zk, layout, children)), stalledMs: null };
+    this.#queues.push(queue);
+    if (queue.items === 0 || (queue.running ?? 0) > 0) return;
+    const { result, bytes } = await this.#withTemporaryMemory((inspection) => measureStall(inspection, layout));
+    this.#stepsLeft -= Math.floor(bytes / BYTES_PER_STEP);
+    queue.stalledMs = result;
+  }
+
+  async #isGroup(path: string, { names, total }: ChildrenSample): Promise<boolean> {
+    if (names.some((name) => parseAnyEntry(name) !== undefined || isOwnershipName(name))) return false;
+    // One request rules out most folders.
+    if ((await this.#isEphemeral(path, names[0])) !== true) return false;
+    this.#stepsLeft -= Math.floor(names.length / MEMBERS_PER_STEP);
+    const others = await readEach(names.slice(1), (name) =>
+      readIfExists(this.#inspection.zk, childPath(path, name), 0),
+    );
+    // A child that the caller may not read could be a folder.
+    if (others.some(({ stat }) => !stat?.ephemeralOwner)) return false;
+    return names.length === total || (await this.#countBelow(path))?.hasOnlyLeaves !== false;
+  }
+
+  async #addGroup(path: string, children: ChildrenSample): Promise<void> {
+    const names = await readEach(children.names.toSorted().slice(0, MAX_MEMBER_NAMES), async (name) => {
+      if (!name.includes(PARTY)) return name;
+      return (await readIfExists(this.#inspection.zk, childPath(path, name), MAX_PATH_LENGTH))?.data?.toString();
+    });
+    // A slice keeps its whole string in memory.
+    this.#useMemory(bytesOfNames(names));
+    const shortNames = names.map((name) => name.slice(0, MAX_MEMBER_NAME_LENGTH));
+    this.#groups.push({ path, members: children.total, names: shortNames.sort() });
   }
 
   /** Whether children with the names of entries are the locks of a queue that is elsewhere. */
@@ -191,20 +257,22 @@ class Search {
       return;
     }
     this.#stepsLeft -= Math.floor(count / NAMES_PER_STEP);
-    const { type, total, holders, contenders } = await this.#viewContenders(path);
+    const { result } = await this.#withTemporaryMemory((inspection) => contendersView(inspection, path));
+    const { type, total, holders, contenders } = result;
     const holder = contenders[0]?.data?.text ?? null;
     if (total > 0) this.#contenders.push({ path, type, holders, waiting: total - holders, holder });
   }
 
-  /** The names of the contenders are not kept, so the next lock can reuse their memory. */
-  async #viewContenders(path: string): Promise<ContendersView> {
+  /** Runs a read that does not keep the names that it lists, so that the next one can reuse their memory. */
+  async #withTemporaryMemory<T>(read: (inspection: Inspection) => Promise<T>): Promise<{ result: T; bytes: number }> {
     let viewBytes = 0;
     const reserveMemory = (bytes: number) => {
       this.#useMemory(bytes);
       viewBytes += bytes;
     };
     try {
-      return await contendersView({ ...this.#inspection, reserveMemory }, path);
+      const result = await read({ ...this.#inspection, reserveMemory });
+      return { result, bytes: viewBytes };
     } finally {
       this.#usedBytes -= viewBytes;
     }
@@ -246,9 +314,10 @@ class Search {
     return samples.every(({ stat }) => !stat?.numChildren);
   }
 
-  /** Whether a folder has many children that are all leaves. Only an empty service or an empty queue is a leaf. */
+  /** Whether a folder has many children that are all leaves. Only a job, an empty service or an empty queue is a leaf. */
   async #hasOnlyData(path: string): Promise<boolean> {
-    if (path === this.#top || this.#queues.some((queue) => parentOf(queue.path) === path)) return false;
+    const isInFolder = (found: { readonly path: string }) => parentOf(found.path) === path;
+    if (path === this.#top || this.#queues.some(isInFolder) || this.#jobs.some(isInFolder)) return false;
     const counts = await this.#countBelow(path);
     return counts?.hasOnlyLeaves === true && counts.descendants > NAMES_PER_STEP;
   }

@@ -1,10 +1,11 @@
 import { childPath } from "@vivarium/client";
 import { type ContendersView, contendersView, type GroupView, groupView, isWaiter } from "./contender-views.ts";
 import { type InspectionOptions, readEach, readIfExists, sampleChildren, startInspection } from "./inspection.ts";
+import { type JobView, jobView } from "./job-view.ts";
 import { type QueueView, queueAround, queueView, queueWith, SAMPLE_SIZE } from "./queue-view.ts";
 import { isInstance, MAX_INSTANCE_BYTES, type ServiceView, serviceView } from "./service-views.ts";
 
-export type RecipeView = ServiceView | ContendersView | GroupView | QueueView;
+export type RecipeView = ServiceView | ContendersView | GroupView | QueueView | JobView;
 
 /** The number of children whose data shows what their parent is. */
 const SAMPLES = 4;
@@ -18,6 +19,8 @@ export async function inspectNode(options: InspectionOptions, path: string): Pro
   const { zk, limit } = inspection;
   const children = await sampleChildren(zk, path, Math.max(limit, SAMPLE_SIZE));
   if (children === null) return null;
+  const job = await jobView(zk, path, children.stat);
+  if (job !== null) return job;
   const queue = (await queueAround(zk, path)) ?? (await queueWith(zk, path, children));
   const samples = await readEach(children.names.slice(0, SAMPLES), (name) =>
     readIfExists(zk, childPath(path, name), MAX_INSTANCE_BYTES),

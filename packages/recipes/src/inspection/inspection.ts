@@ -44,6 +44,14 @@ export interface ReadNode {
   readonly stat: Stat | null;
 }
 
+/** Where the nodes of a queue are. */
+export interface QueueLayout {
+  readonly path: string;
+  /** Whether its entries, locks and dead letters are below `path`, as in kazoo's layout and in shards. */
+  readonly isNested: boolean;
+  readonly isSharded: boolean;
+}
+
 const PREVIEW_BYTES = 300;
 /** After a view has read this much data, it reads only the data of small nodes. */
 const VIEW_DATA_BYTES = 4 << 20;

@@ -14,12 +14,14 @@ import {
   FirstItems,
   type Inspection,
   type NodeSummary,
+  type QueueLayout,
   readEach,
   readIfExists,
   sampleChildren,
   summaryOf,
   visitChildren,
 } from "./inspection.ts";
+import { measureStall } from "./queue-stall.ts";
 
 interface ItemSummary extends NodeSummary {
   readonly id: string | null;
@@ -39,6 +41,8 @@ export interface QueueView {
   readonly path: string;
   /** When the oldest item that is not dead was created, or null. */
   readonly oldestMs: number | null;
+  /** See {@link measureStall}. */
+  readonly stalledMs: number | null;
   /** In the order in which they will be taken. */
   readonly waiting: Items<ItemSummary>;
   readonly delayed: Items<ItemSummary & { readonly dueMs: number }>;
@@ -46,14 +50,6 @@ export interface QueueView {
   readonly running: Items<ItemSummary & { readonly consumer: NodeSummary | null }>;
   /** `error` is null if the node is unreadable, omitted or not a valid dead letter. */
   readonly dead: Items<ItemSummary & FailureDetails & { readonly error: string | null }>;
-}
-
-/** Where the nodes of a queue are. */
-export interface QueueLayout {
-  readonly path: string;
-  /** Whether its entries, locks and dead letters are below `path`, as in kazoo's layout and in shards. */
-  readonly isNested: boolean;
-  readonly isSharded: boolean;
 }
 
 /** The number of children by which a layout is recognized. */
@@ -191,10 +187,8 @@ interface PlacedEntry {
 
 const inQueueOrder = (a: PlacedEntry, b: PlacedEntry): number => a.shard - b.shard || inOrder(a.entry, b.entry);
 
-export async function queueView(
-  inspection: Inspection,
-  { path, isNested, isSharded }: QueueLayout,
-): Promise<QueueView> {
+export async function queueView(inspection: Inspection, layout: QueueLayout): Promise<QueueView> {
+  const { path, isNested, isSharded } = layout;
   const { zk, limit, read } = inspection;
   // The dead letters get the first share of the data that a view may read, because they need an operator.
   const dead = await deadLettersAt(inspection, queueNodesOf(path, isNested).deadLetters);
@@ -241,6 +235,7 @@ export async function queueView(
     type: "queue",
     path,
     oldestMs: oldestNode?.stat?.ctime ?? null,
+    stalledMs: waiting.total > 0 && running.total === 0 ? await measureStall(inspection, layout) : null,
     waiting: { total: knowsEntries ? waiting.total : null, items: await describe(waiting, () => ({})) },
     delayed: {
       total: knowsEntries ? delayed.total : null,

@@ -6,8 +6,8 @@ import { parseDeadLetter } from "../queues/dead-letters.ts";
 import { ALL_ENTRY_NAMES, type EntryNames, entryNamesOf, PRIORITY, parseEntry } from "../queues/entry-names.ts";
 import { ShardedLayout, SingleLayout } from "../queues/layouts.ts";
 import { QueueSettings, queueNodesOf } from "../queues/queue-options.ts";
-import { sampleChildren } from "./inspection.ts";
-import { type QueueLayout, queueAt, SAMPLE_SIZE } from "./queue-view.ts";
+import { type QueueLayout, sampleChildren } from "./inspection.ts";
+import { queueAt, SAMPLE_SIZE } from "./queue-view.ts";
 
 /** The data of a dead letter is moved unchanged. */
 const UNUSED_CODEC: DataCodec<Buffer | null> = { encode: (value) => value, decode: (data) => data };

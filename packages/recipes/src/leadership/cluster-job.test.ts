@@ -104,7 +104,7 @@ for (const { intervalMs, lateMs, runs, ...options } of LATE_TICKS) {
         const unsubscribe = zk.onSessionEvent(() => server.pause());
         await advance(1100);
         unsubscribe();
-        assert.equal(server.dump()[PATH], String(firstMs));
+        assert.equal(server.dump()[PATH], `ClusterJob tick ${new Date(firstMs).toISOString()}`);
       }
       await server.kill();
       await advance(firstMs + lateMs - zk.environment.clock.wallMs());

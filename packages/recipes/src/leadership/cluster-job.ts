@@ -21,10 +21,10 @@ import { withParent } from "../core/parents.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { ServerClock } from "../core/server-clock.ts";
 import { runTask } from "../core/task-runner.ts";
-import { decimal } from "../counters/numbers.ts";
 import { Contention } from "../transactions/contention.ts";
 import type { OptimisticTransaction } from "../transactions/optimistic-transaction.ts";
 import { TransactionAttempt } from "../transactions/transaction-attempt.ts";
+import { claimedTick } from "./claimed-tick.ts";
 
 /** When a job runs: at a fixed interval, or at times computed by a function, for example from a cron expression. */
 export type JobSchedule =
@@ -253,19 +253,19 @@ export class ClusterJob {
     try {
       tx.reserveMarker(this.#journal);
       const node = await tx.get(path);
-      const lastClaimedMs = node?.data?.length ? await decimal.decode(node.data, path) : 0;
+      const lastClaimedMs = node?.data?.length ? await claimedTick.decode(node.data, path) : 0;
       const nowMs = await this.#confirmedNowMs(lastClaimedMs, deadline);
       const isRestart = lastClaimedMs > nowMs + MAX_SKEW_MS;
       if (lastClaimedMs > nowMs + CLOCK_TOLERANCE_MS) this.#reportFutureTick(tick, lastClaimedMs, nowMs, isRestart);
       if (tick.atMs > nowMs + CLOCK_TOLERANCE_MS) return false;
       if (isRestart && nowMs > tick.atMs + CLOCK_TOLERANCE_MS) {
         // This tick is old enough to have run before the clock went ahead, so the schedule restarts after it.
-        tx.set(path, nowMs, { codec: decimal });
+        tx.set(path, nowMs, { codec: claimedTick });
         return (await tx.prepare()) && (await tx.commit()) ? false : undefined;
       }
       if ((lastClaimedMs >= tick.atMs && !isRestart) || (await this.#isMissed(tick, deadline))) return false;
-      if (node === null) tx.create(path, tick.atMs, { codec: decimal });
-      else tx.set(path, tick.atMs, { codec: decimal });
+      if (node === null) tx.create(path, tick.atMs, { codec: claimedTick });
+      else tx.set(path, tick.atMs, { codec: claimedTick });
       try {
         if (addWrites !== undefined) await deadline.wait(Promise.resolve(addWrites(tx, new Date(tick.atMs))));
         if (!(await tx.prepare())) return undefined;

@@ -55,11 +55,11 @@ const JOB = "/play/job";
 const EVERY_MS = 50;
 const RESTART_MS = 299_000;
 
-/** Returns the first number in the data of each write to a node. */
-function storedNumbers({ transactions }: CommittedHistory, path: string): number[] {
+/** Returns the words in the data of each write to a node. */
+function storedWords({ transactions }: CommittedHistory, path: string): string[][] {
   return transactions.flatMap(({ effects }) =>
     effects.flatMap((effect) =>
-      effect.path === path && effect.kind !== "delete" ? [Number(String(effect.data).split(" ")[0])] : [],
+      effect.path === path && effect.kind !== "delete" ? [String(effect.data).split(" ")] : [],
     ),
   );
 }
@@ -72,7 +72,7 @@ export const clusterJob: RecipeTest = {
   },
   check: (committedHistory, results) => {
     const executedTicks = [...results].flatMap((entry) => /^ran (\d+) /.exec(entry)?.[1] ?? []);
-    const stored = storedNumbers(committedHistory, JOB);
+    const stored = storedWords(committedHistory, JOB).map((words) => Date.parse(words.at(-1) ?? ""));
     // A tick can run once more for each restart of the schedule, which follows a clock that went back five minutes.
     const restartsBefore = (tickMs: number): number =>
       stored.filter((toMs, at) => {
@@ -100,7 +100,7 @@ export const rateLimiter: RecipeTest = {
    * limiter's node by at least one step of 10 ms (10,000 µs).
    */
   check: (committedHistory, results) => {
-    const steps = storedNumbers(committedHistory, RATE);
+    const steps = storedWords(committedHistory, RATE).map(([first]) => Number(first));
     const first = steps.find((step) => step > 0) ?? 0;
     const permits = [...results].filter((entry) => entry.startsWith("permit ")).length;
     const elapsedSteps = ((steps.at(-1) ?? 0) - first) / 10_000 + 1;
