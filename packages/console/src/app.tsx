@@ -1,5 +1,5 @@
-import { Keyboard, LogIn, LogOut, Moon, Sun } from "lucide-preact";
-import { useEffect } from "preact/hooks";
+import { ChevronRight, Keyboard, LogIn, LogOut, Moon, Sun } from "lucide-preact";
+import { useEffect, useState } from "preact/hooks";
 import { ClientsPage } from "./clients/clients-page.tsx";
 import { DialogHost, openDialog } from "./components/dialog.tsx";
 import { attempt, Notices } from "./components/notices.tsx";
@@ -70,17 +70,33 @@ export function App() {
         </p>
       )}
       <div class={VIEWS_WITH_TREE.has(view) ? "body" : "body wide"}>
-        {VIEWS_WITH_TREE.has(view) && (
-          <aside>
-            <TreeView />
-            <SelectionBar />
-          </aside>
-        )}
+        {VIEWS_WITH_TREE.has(view) && <Sidebar />}
         <CurrentView key={userGeneration.value} />
       </div>
       <DialogHost />
       <Notices />
     </>
+  );
+}
+
+/** The tree. On a narrow screen, it is folded until the user opens it. */
+function Sidebar() {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <aside class={isOpen ? undefined : "folded"}>
+      <button
+        type="button"
+        class="subtle tree-toggle"
+        aria-expanded={isOpen}
+        aria-controls="tree"
+        onClick={() => setOpen(!isOpen)}
+      >
+        <ChevronRight size={14} aria-hidden="true" /> Tree
+      </button>
+      {/* A hidden list cannot scroll, so the tree is created again to show the current node. */}
+      <TreeView key={isOpen} />
+      <SelectionBar />
+    </aside>
   );
 }
 

@@ -235,6 +235,7 @@ export const connectionSteps = {
     for (const [sid, state] of Object.entries({ 1: "not serving", 2: "no answer", 3: "no answer", 4: "not serving" })) {
       await region(page, `Server ${sid}`).getByText(state, { exact: true }).waitFor();
     }
+    await region(page, "Server 2").getByText("not reachable (connect ECONNREFUSED").waitFor();
     await assertAccessible(page, axe, "without a quorum");
 
     // These servers share a host, and their configuration has no client ports.

@@ -118,6 +118,63 @@ export const dataSteps = {
     assert.equal(await read(gateway, "/cached"), "new");
   },
 
+  async "the tree folds away on a phone, and opens at the current node"({ page, gateway, axe }) {
+    for (let nth = 10; nth < 50; nth++) await put(gateway, `/folded/n${nth}`);
+    await page.setViewportSize({ width: 375, height: 700 });
+    await open(page, gateway, "/nodes/folded/n49");
+    await region(page, "Data").waitFor();
+    assert.ok(await page.getByRole("tree").isHidden());
+    await page.getByRole("button", { name: "Tree", expanded: false }).press("Enter");
+    await row(page, "n49").waitFor();
+    await assertAccessible(page, axe, "the open tree");
+    await page.getByRole("button", { name: "Tree", expanded: true }).click();
+    await page.getByRole("tree").waitFor({ state: "hidden" });
+    await page.setViewportSize({ width: 1280, height: 800 });
+    await page.getByRole("tree").waitFor();
+    assert.ok(await button(page, "Tree").isHidden());
+  },
+
+  async "a changed row stands out, and its text has enough contrast in every frame"({ page, gateway }) {
+    const luminanceOf = (color) => {
+      const channels = color.match(/[\d.]+/g).map((value) => value / 255);
+      const [r, g, b] = channels.map((value) => (value <= 0.04045 ? value / 12.92 : ((value + 0.055) / 1.055) ** 2.4));
+      return 0.2126 * r + 0.7152 * g + 0.0722 * b;
+    };
+    const contrastOf = (...colors) => {
+      const [dark, light] = colors.map(luminanceOf).sort((a, b) => a - b);
+      return (light + 0.05) / (dark + 0.05);
+    };
+    await put(gateway, "/flashing", "first");
+    await open(page, gateway, "/nodes/flashing");
+    await row(page, "flashing").getByText("5 B").waitFor();
+    for (const colorScheme of ["light", "dark"]) {
+      await page.emulateMedia({ colorScheme });
+      const recording = await row(page, "flashing").evaluateHandle((element) => {
+        const { document, getComputedStyle, requestAnimationFrame } = /** @type {any} */ (globalThis);
+        const record = async () => {
+          const frames = [];
+          do {
+            await new Promise(requestAnimationFrame);
+            const isFlashing = element.matches(".highlighted");
+            if (!isFlashing && frames.length === 0) continue;
+            const texts = [...element.querySelectorAll(".name, .badge")].map((part) => getComputedStyle(part).color);
+            const [back, panel] = [element, document.querySelector("aside")].map(
+              (part) => getComputedStyle(part).backgroundColor,
+            );
+            frames.push({ isFlashing, texts, back, panel });
+          } while (frames.at(-1)?.isFlashing !== false || element.getAnimations().length > 0);
+          return frames;
+        };
+        return { frames: record() };
+      });
+      await put(gateway, "/flashing", colorScheme);
+      for (const { isFlashing, texts, back, panel } of await recording.evaluate(({ frames }) => frames)) {
+        for (const text of texts) assert.ok(contrastOf(text, back) >= 4.5, `${text} on ${back}`);
+        if (isFlashing) assert.ok(contrastOf(back, panel) >= 1.5, `${back} beside ${panel}`);
+      }
+    }
+  },
+
   async "rows of hex and Base64 never wrap, and scroll on a narrow screen"({ page, gateway }) {
     await put(gateway, "/rows", Buffer.alloc(160, 0xff));
     const overflows = (locator) => locator.evaluate((element) => element.scrollWidth > element.clientWidth);

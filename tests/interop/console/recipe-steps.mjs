@@ -6,12 +6,14 @@ import { createSampleData } from "../../../examples/sample-data.mjs";
 import { CreateMode, Perms, text } from "../../../packages/client/dist/index.js";
 import {
   AtomicLong,
+  ClusterJob,
   LeaderLatch,
   LeaderSelector,
   PriorityQueue,
   Queue,
   Semaphore,
   ServiceDiscovery,
+  SetPartitioner,
 } from "../../../packages/recipes/dist/index.js";
 import { recipePartners } from "../clients.mjs";
 import { Partner } from "../recipes/partner.mjs";
@@ -67,7 +69,7 @@ export const recipeSteps = {
     await itemIn("Services", /orders.*3 instances/).waitFor();
     await itemIn("Queues", "26 items, 3 running").waitFor();
     await itemIn("Leaders", /scheduler.*worker-1.*2 other candidates/).waitFor();
-    await itemIn("Contended locks", /nightly-report.*worker-1.*2 waiting/).waitFor();
+    await itemIn("Held locks", /nightly-report.*worker-1.*2 waiting/).waitFor();
     await assertAccessible(page, axe, "the overview");
 
     await workers[0].close();
@@ -76,6 +78,71 @@ export const recipeSteps = {
     await page.getByText("The search was cut short").waitFor();
     await itemIn("Problems", "mail").getByRole("link").click();
     await region(page, "Queue").waitFor();
+  },
+
+  async "the overview shows groups, held locks and jobs, and no empty card"({
+    page,
+    gateway,
+    connectClient,
+    axe,
+    after,
+  }) {
+    const zk = await connectClient();
+    await zk.create("/sharded/config", String(Date.now()), { makeParents: true });
+    await open(page, gateway, "/overview/sharded");
+    await page.getByText("were found below /sharded.").waitFor();
+
+    const stop = new AbortController();
+    const { signal } = stop;
+    const shards = Array.from({ length: 12 }, (_, nth) => `shard-${nth}`);
+    const runs = [
+      ...["a", "b", "c"].map((name) =>
+        new SetPartitioner(zk, "/sharded/work", shards, { name }).run(() => {}, { signal }),
+      ),
+      new ClusterJob(zk, "/sharded/report", { everyMs: 500 }).run(() => {}, { signal }),
+    ];
+    after(() => {
+      stop.abort();
+      return Promise.all(runs);
+    });
+    const lastRun = /ast run \d+ \w+ \d{4}, \d\d:\d\d:\d\d/;
+    const itemIn = (name, hasText) => region(page, name).getByRole("listitem").filter({ hasText });
+    await itemIn("Groups", /work\/members.*abc.*3 members/).waitFor();
+    await itemIn("Held locks", /work\/locks.*a: 4.*b: 4.*c: 4.*12 locks/).waitFor();
+    await itemIn("Cluster jobs", lastRun).waitFor();
+    const cards = await page.locator(".cards h2").allTextContents();
+    assert.deepEqual(cards, ["Groups", "Held locks", "Cluster jobs"]);
+    await assertAccessible(page, axe, "the overview");
+    await page.getByRole("link", { name: "/sharded/report" }).click();
+    await region(page, "Cluster job").getByText(lastRun).waitFor();
+  },
+
+  async "an incomplete search that finds nothing says so"({ page, gateway, connectClient }) {
+    const acl = [{ perms: Perms.ADMIN, id: { scheme: "world", id: "anyone" } }];
+    const zk = await connectClient();
+    await zk.create("/unsearchable");
+    await zk.create("/unsearchable/private", "", { acl });
+    await open(page, gateway, "/overview/unsearchable");
+    await page.getByText("The search was cut short").waitFor();
+    await page.getByText("were found in the part that was searched.").waitFor();
+  },
+
+  async "a stalled queue is a problem, whatever the browser's clock says"({ page, gateway, connectClient }) {
+    await new Queue(await connectClient(), "/stalled", { codec: text }).put("job");
+    await page.clock.setFixedTime(Date.now() + 86_400_000);
+    await open(page, gateway, "/overview/stalled");
+    await region(page, "Queues").getByText("1 item").waitFor();
+    assert.equal(await region(page, "Problems").getByText("/stalled").count(), 0);
+    // The tests of the gateway cover when it sends this.
+    await page.route(/\/v1\/(overview|recipes)\/stalled/, async (route) => {
+      const json = await (await route.fetch()).json();
+      (json.recipe ?? json.queues[0]).stalledMs = 600_000;
+      await route.fulfill({ json });
+    });
+    const message = "is stalled: an item has been due for 10 minutes, and none is running";
+    await region(page, "Problems").getByRole("listitem").filter({ hasText: message }).getByRole("link").click();
+    await region(page, "Queue").getByText(message).waitFor();
+    await page.unrouteAll({ behavior: "ignoreErrors" });
   },
 
   async "the sample data is shown as services, an election, a group and a queue"({

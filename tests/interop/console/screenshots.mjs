@@ -34,7 +34,7 @@ async function takeScreenshots(browser, gateway, workers) {
       }
     }
   });
-  await take("overview", "/overview/", { width: 1180, height: 640 }, (page) =>
+  await take("overview", "/overview/", { width: 1180, height: 700 }, (page) =>
     page.getByText("2 dead items").waitFor(),
   );
   await take("node", "/nodes/shop/config/orders", { width: 1280, height: 480 }, waitForNode);

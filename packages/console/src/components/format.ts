@@ -32,6 +32,12 @@ export function formatRelativeTime(thenMs: number, nowMs: number): string {
   return Math.abs(seconds) < 5 ? "just now" : relativeTimeFormat.format(Math.round(seconds), "second");
 }
 
+/** Formats a duration in its largest whole unit, such as "5 minutes". */
+export function formatDuration(ms: number): string {
+  const [unit, length] = SPANS.find(([, seconds]) => ms >= seconds * 1000) ?? ["second", 1];
+  return formatCount(Math.floor(ms / 1000 / length), unit);
+}
+
 const dateTimeFormat = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
 export const formatDateTime = (ms: number): string => dateTimeFormat.format(ms);
 

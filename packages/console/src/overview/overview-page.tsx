@@ -1,13 +1,14 @@
 import type { Responses } from "@vivarium/gateway/responses";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { formatCount } from "../components/format.ts";
+import { formatCount, formatDateTime } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
 import { BasePathField, IncompleteSearch } from "../recipes/base-path.tsx";
 import { linkTo, linkToNode } from "../router.ts";
 import { FirstSteps } from "./first-steps.tsx";
+import { foldLocks } from "./lock-rows.ts";
 import { applicationProblems, ensembleProblems, nameOfServer, type Problem } from "./problems.ts";
 
 type Found = Responses["overview"];
@@ -15,6 +16,7 @@ type Found = Responses["overview"];
 const POLL_INTERVAL_MS = 3000;
 /** The number of rows in a list before it is expanded. */
 const MAX_SHOWN = 8;
+const SOUGHT = "services, queues, leaders, groups, held locks or cluster jobs";
 
 async function search(path: string, signal: AbortSignal): Promise<Found & { readonly isEmpty: boolean }> {
   const found = await getJson("overview", { path, signal });
@@ -46,13 +48,13 @@ export function OverviewPage({ base }: { readonly base: string }) {
         <span class="spacer" />
         <BasePathField view="overview" base={base} />
       </div>
-      {problems.length > 0 && <Problems problems={problems} />}
+      <Problems problems={problems} />
       {ensemble.value !== undefined && <Servers servers={ensemble.value.servers} />}
-      {isLoading && <Loading>Searching for services, queues, leaders and locks…</Loading>}
+      {isLoading && <Loading>{`Searching for ${SOUGHT}…`}</Loading>}
       {problem !== undefined && <p class="problem">{problem}</p>}
       {found?.isComplete === false && <IncompleteSearch />}
       <div class="cards">
-        {found?.isEmpty ? <FirstSteps servers={connectString} /> : found && <Recipes {...found} />}
+        {found?.isEmpty ? <FirstSteps servers={connectString} /> : found && <Recipes found={found} base={base} />}
       </div>
     </main>
   );
@@ -99,7 +101,16 @@ function Servers({ servers }: Pick<Responses["ensemble"], "servers">) {
 const mostFirst = <Row,>(rows: readonly Row[], countOf: (row: Row) => number): Row[] =>
   [...rows].sort((a, b) => countOf(b) - countOf(a));
 
-function Recipes({ services, queues, elections, locks }: Found) {
+function Recipes({ found, base }: { readonly found: Found; readonly base: string }) {
+  const { services, queues, elections, groups, locks, jobs, isComplete } = found;
+  if ([services, queues, elections, groups, locks, jobs].every(({ length }) => length === 0)) {
+    return (
+      <p class="hint">
+        No {SOUGHT} were found {isComplete ? `below ${base}` : "in the part that was searched"}.{" "}
+        <a href={linkToNode(base)}>Browse the nodes</a>
+      </p>
+    );
+  }
   return (
     <>
       <Panel title="Services" rows={mostFirst(services, ({ instances }) => Number(instances === 0))}>
@@ -109,9 +120,10 @@ function Recipes({ services, queues, elections, locks }: Found) {
           </NodeRow>
         )}
       </Panel>
-      <Panel title="Queues" rows={mostFirst(queues, ({ dead }) => Number(Boolean(dead)))}>
-        {({ path, items, running, dead }) => (
+      <Panel title="Queues" rows={mostFirst(queues, ({ dead, stalledMs }) => Number(Boolean(dead || stalledMs)))}>
+        {({ path, items, running, dead, stalledMs }) => (
           <NodeRow path={path}>
+            {stalledMs !== null && <span class="tag danger">stalled</span>}
             {!!dead && <span class="tag danger">{dead.toLocaleString("en")} dead</span>}
             <span class="muted">
               {items === null ? "unknown length" : formatCount(items, "item")}
@@ -128,11 +140,39 @@ function Recipes({ services, queues, elections, locks }: Found) {
           </NodeRow>
         )}
       </Panel>
-      <Panel title="Contended locks" rows={mostFirst(locks, ({ waiting }) => waiting)}>
-        {({ path, holders, holder, waiting }) => (
+      <Panel title="Groups" rows={groups}>
+        {({ path, members, names }) => (
           <NodeRow path={path}>
-            <Holder name={holders === 1 ? holder : formatCount(holders, "holder")} />
-            <span class="muted">{waiting.toLocaleString("en")} waiting</span>
+            {names.map((name, index) => (
+              <Holder key={index} name={name} />
+            ))}
+            <span class="muted">
+              {names.length < members && "… "}
+              {formatCount(members, "member")}
+            </span>
+          </NodeRow>
+        )}
+      </Panel>
+      <Panel title="Held locks" rows={mostFirst(foldLocks(locks), ({ waiting }) => waiting)} total={locks.length}>
+        {({ path, count, holders, hasMoreHolders, waiting }) => (
+          <NodeRow path={path}>
+            {holders.map(({ name, held }) => (
+              <Holder key={name} name={name} count={count > 1 ? held : undefined} />
+            ))}
+            {count > 1 && (
+              <span class="muted">
+                {hasMoreHolders && "… "}
+                {formatCount(count, "lock")}
+              </span>
+            )}
+            {waiting > 0 && <span class="muted">{waiting.toLocaleString("en")} waiting</span>}
+          </NodeRow>
+        )}
+      </Panel>
+      <Panel title="Cluster jobs" rows={jobs}>
+        {({ path, lastRunMs }) => (
+          <NodeRow path={path}>
+            <span class="muted">last run {formatDateTime(lastRunMs)}</span>
           </NodeRow>
         )}
       </Panel>
@@ -140,10 +180,11 @@ function Recipes({ services, queues, elections, locks }: Found) {
   );
 }
 
-function Holder({ name }: { readonly name: string | null }) {
+function Holder({ name, count }: { readonly name: string | null; readonly count?: number | undefined }) {
   return name ? (
     <span class="tag primary holder" title={name}>
-      {name}
+      <span>{name}</span>
+      {count !== undefined && `: ${count.toLocaleString("en")}`}
     </span>
   ) : null;
 }
@@ -160,24 +201,33 @@ function NodeRow({ path, children }: { readonly path: string; readonly children:
 interface PanelProps<Row> {
   readonly title: string;
   readonly rows: readonly Row[];
+  /** Default: the number of rows. */
+  readonly total?: number;
   readonly isAlarming?: boolean;
   readonly children: (row: Row) => ComponentChildren;
 }
 
-function Panel<Row extends { readonly path?: string }>({ title, rows, isAlarming, children }: PanelProps<Row>) {
+/** A card with a list. It is hidden while it has no rows. */
+function Panel<Row extends { readonly path?: string }>({
+  title,
+  rows,
+  total = rows.length,
+  isAlarming,
+  children,
+}: PanelProps<Row>) {
   const [showsAll, setShowsAll] = useState(false);
+  if (rows.length === 0) return null;
   const shown = showsAll ? rows : rows.slice(0, MAX_SHOWN);
   return (
     <section class={isAlarming ? "panel alarming" : "panel"} aria-label={title}>
       <header>
         <h2>{title}</h2>
         <span class="spacer" />
-        <strong class="total">{rows.length.toLocaleString("en")}</strong>
+        <strong class="total">{total.toLocaleString("en")}</strong>
       </header>
-      {rows.length === 0 && <p class="hint">None found.</p>}
       <ul>
         {shown.map((row, index) => (
-          <li key={row.path ?? index}>{children(row)}</li>
+          <li key={isAlarming ? index : row.path}>{children(row)}</li>
         ))}
       </ul>
       {shown.length < rows.length && (

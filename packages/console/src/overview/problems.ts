@@ -1,6 +1,6 @@
 import { failoverShortfalls } from "@vivarium/core/base";
 import type { Responses } from "@vivarium/gateway/responses";
-import { formatCount } from "../components/format.ts";
+import { formatCount, formatDuration } from "../components/format.ts";
 
 /** Something that needs an operator. It is about the znode at `path`, or else about the ensemble. */
 export interface Problem {
@@ -39,12 +39,17 @@ export function ensembleProblems(ensemble: Ensemble | undefined, metrics: Metric
   ].map((text) => ({ text }));
 }
 
+/** Continues a sentence whose subject is the queue. */
+export const describeStall = (stalledMs: number): string =>
+  `is stalled: an item has been due for ${formatDuration(stalledMs)}, and none is running`;
+
 export function applicationProblems({
   services,
   queues,
 }: Pick<Responses["overview"], "services" | "queues">): Problem[] {
   return [
     ...services.flatMap(({ path, instances }) => (instances === 0 ? { path, text: "has no instances" } : [])),
+    ...queues.flatMap(({ path, stalledMs }) => (stalledMs === null ? [] : { path, text: describeStall(stalledMs) })),
     ...queues.flatMap(({ path, dead }) => (dead ? { path, text: `has ${formatCount(dead, "dead item")}` } : [])),
   ];
 }

@@ -5,6 +5,7 @@ import { Dialog, openDialog } from "../components/dialog.tsx";
 import { attempt, notify } from "../components/notices.tsx";
 import { deleteNode } from "../gateway/nodes.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
+import { describeStall } from "../overview/problems.ts";
 import { currentRoute, linkToNode } from "../router.ts";
 import { BulkDialog } from "./bulk-dialog.tsx";
 import { DELETE, RETRY, retryDeadLetter } from "./dead-letters.ts";
@@ -53,7 +54,7 @@ const STATE_COLUMNS: Readonly<Record<ItemState, readonly Column<Item>[]>> = {
 };
 
 export function QueuePanel({ view, onShowMore, onChanged }: ViewProps<QueueView> & { readonly onChanged: () => void }) {
-  const { path, oldestMs, running, dead } = view;
+  const { path, oldestMs, stalledMs, running, dead } = view;
   // The first state is chosen once, so that the list does not change under the pointer.
   const [state, setState] = useState<ItemState>(() =>
     dead.total ? "dead" : (ITEM_STATES.find((each) => view[each].total) ?? "waiting"),
@@ -76,6 +77,7 @@ export function QueuePanel({ view, onShowMore, onChanged }: ViewProps<QueueView>
           </span>
         )}
       </header>
+      {stalledMs !== null && <p class="conflict">This queue {describeStall(stalledMs)}. Check its workers.</p>}
       <div class="counts">
         {ITEM_STATES.map((each) => (
           <button

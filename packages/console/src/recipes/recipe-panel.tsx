@@ -1,4 +1,5 @@
 import { useState } from "preact/hooks";
+import { formatDateTime } from "../components/format.ts";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
 import { ContendersPanel, GroupPanel, ServicePanel } from "./member-views.tsx";
@@ -24,10 +25,23 @@ export function RecipePanel({ path }: { readonly path: string }) {
       {problem !== undefined && <p class="conflict">This view is not up to date. {problem}</p>}
       {view.type === "service" && <ServicePanel view={view} onShowMore={onShowMore} />}
       {view.type === "group" && <GroupPanel view={view} onShowMore={onShowMore} />}
+      {view.type === "job" && <JobPanel lastRunMs={view.lastRunMs} />}
       {view.type === "queue" && (
         <QueuePanel view={view} onShowMore={onShowMore} onChanged={() => setChangeCount((count) => count + 1)} />
       )}
       {"contenders" in view && <ContendersPanel view={view} onShowMore={onShowMore} />}
     </div>
+  );
+}
+
+function JobPanel({ lastRunMs }: { readonly lastRunMs: number }) {
+  return (
+    <section class="panel recipe" aria-label="Cluster job">
+      <header>
+        <h2>Cluster job</h2>
+        <span>Last run {formatDateTime(lastRunMs)}</span>
+      </header>
+      <p class="hint">This is the last tick that a process has claimed. Whether the job succeeded is not recorded.</p>
+    </section>
   );
 }

@@ -22,6 +22,7 @@ export function TreeView() {
   const current = tree.outline.indexOf(path);
   return (
     <div
+      id="tree"
       class="tree"
       role="tree"
       aria-label="Nodes"
