@@ -325,7 +325,7 @@ test("the overview has the members and the locks of a SetPartitioner", async (t)
       .map(({ holder }) => holder)
       .sort()
       .join(""),
-    "aaaabbbbcccc",
+    "a".repeat(4) + "b".repeat(4) + "c".repeat(4),
   );
 });
 

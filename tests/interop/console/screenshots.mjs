@@ -38,7 +38,9 @@ async function takeScreenshots(browser, gateway, workers) {
     page.getByText("2 dead items").waitFor(),
   );
   await take("node", "/nodes/shop/config/orders", { width: 1280, height: 480 }, waitForNode);
-  await take("narrow", "/nodes/shop/config/orders", { width: 400, height: 760, colorScheme: "dark" }, waitForNode);
+  await take("narrow", "/nodes/shop/config/orders", { width: 400, height: 760, colorScheme: "dark" }, (page) =>
+    page.locator(".cm-line").first().waitFor(),
+  );
   await take("dead-letter", "/nodes/shop/queues/mail-dead/dead-0000000000", { width: 1280, height: 450 }, waitForNode);
   await take("queue", "/nodes/shop/queues/mail", { width: 1380, height: 560 }, async (page) => {
     await page.getByText("550 mailbox").first().waitFor();

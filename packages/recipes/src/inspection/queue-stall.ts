@@ -4,8 +4,8 @@
  * A worker between two items holds no lock, and ZooKeeper does not record when a child was deleted. One look therefore
  * suffices only if no item was ever removed. Otherwise, the number of removals must stay the same between two looks.
  */
+import { createHash } from "node:crypto";
 import { childPath, NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
-import { mapKeyOf } from "../core/hash.ts";
 import { perClient } from "../core/per-client.ts";
 import { compareSequence } from "../locking/index.ts";
 import { Claim } from "../queues/claim.ts";
@@ -50,8 +50,9 @@ export async function measureStall(inspection: Inspection, layout: QueueLayout):
     if (stores.some(({ mayBeRunning }) => mayBeRunning)) return null;
     // An emptied shard is deleted together with its count, so the number of the oldest shard counts too.
     const firstShard = isSharded ? Number(roots[0]?.slice(-10)) : 0;
-    const removals = [firstShard, ...stores.map((store) => store.removals)];
-    if (removals.some((count) => count !== 0) && quietMs(zk, path, removals.join()) < MIN_QUIET_MS) return null;
+    const removals = stores.reduce((sum, store) => sum + store.removals, 0);
+    const hasHadConsumer = firstShard !== 0 || removals !== 0;
+    if (hasHadConsumer && quietMs(zk, path, `${firstShard} ${removals}`) < MIN_QUIET_MS) return null;
     return await overdueMs(inspection, stores);
   } catch (error) {
     if (error instanceof NoAuthError || error instanceof NoNodeError) return null;
@@ -86,9 +87,10 @@ async function readStore(zk: ZooKeeper, root: string, isNested: boolean): Promis
 }
 
 /** Records a look at a queue, and returns for how long its removals are known to have stayed the same. */
-function quietMs(zk: ZooKeeper, path: string, counts: string): number {
+function quietMs(zk: ZooKeeper, path: string, removals: string): number {
   const looks = looksOf(zk);
-  const [key, removals] = [mapKeyOf(path), mapKeyOf(counts)];
+  // Other clients choose the length of a path.
+  const key = createHash("sha256").update(path).digest("base64");
   const nowMs = zk.environment.clock.monotonicMs();
   const previous = looks.get(key);
   const look = previous?.removals === removals ? previous : { removals, sinceMs: nowMs };
