@@ -39,7 +39,7 @@ async function takeScreenshots(browser, gateway, workers) {
   );
   await take("node", "/nodes/shop/config/orders", { width: 1280, height: 480 }, waitForNode);
   await take("narrow", "/nodes/shop/config/orders", { width: 400, height: 760, colorScheme: "dark" }, (page) =>
-    page.locator(".cm-line").first().waitFor(),
+    page.locator(".cm-line span", { hasText: "5s" }).waitFor(),
   );
   await take("dead-letter", "/nodes/shop/queues/mail-dead/dead-0000000000", { width: 1280, height: 450 }, waitForNode);
   await take("queue", "/nodes/shop/queues/mail", { width: 1380, height: 560 }, async (page) => {
