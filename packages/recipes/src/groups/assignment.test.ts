@@ -17,7 +17,7 @@ const withEqualLists = (members: string, items: string[]) =>
 for (const count of [0, 100, MAX_PUBLISHED_ITEMS + 1]) {
   test(`equal lists of ${count} items are assigned completely and evenly`, () => {
     const items = range(0, count);
-    for (const members of ["a", "ab", "abc", "cabdefg"]) {
+    for (const members of ["a", "ab", "abc", "4213567"]) {
       const shares = withEqualLists(members, items);
       assert.deepEqual(shares.flat().sort(), items.toSorted());
       assert.ok(shares.every(({ length }) => length <= Math.ceil(count / members.length)));

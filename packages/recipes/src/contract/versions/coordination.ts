@@ -88,7 +88,7 @@ const doubleBarrier = [
     await pass(next, next.setting);
   }),
   versionCase<number>("members, arriving at once", [2, 3], async ({ old, next }) => {
-    // Whoever is first, the lone member of the new version must not pass, and not all may wait in silence.
+    // The process that is first, the lone member of the new version must not pass, and not all may wait in silence.
     const outcomes = await Promise.allSettled([pass(old, old.setting), pass(next, 1)]);
     assert.equal(outcomes[1].status, "rejected");
     assert.match(outcomes.map((outcome) => "reason" in outcome && outcome.reason).join(), /use the same/);
