@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { Stat } from "@vivarium/core/protocol";
-import { AbortError, fourLetterWord, NoNodeError, RequestTimeoutError } from "./index.ts";
+import { AbortError, CreateMode, fourLetterWord, NoNodeError, RequestTimeoutError, type Transaction } from "./index.ts";
 import { CLIENT_ADDRESS, type Harness, startHarness } from "./testing/harness.ts";
 import { type ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
@@ -235,3 +235,25 @@ test("the logger and the counters record session activity", async () => {
   assert.deepEqual([connects, requests, succeeded], [2, 1, 1]);
   assert.ok(sentBytes > 0 && receivedBytes > 0);
 });
+
+const AFTER_COMMIT: Record<string, (tx: Transaction) => unknown> = {
+  create: (tx) => tx.create("/a"),
+  "create with a TTL": (tx) => tx.create("/a", "", { mode: CreateMode.PERSISTENT_WITH_TTL, ttlMs: 1 }),
+  delete: (tx) => tx.delete("/a"),
+  setData: (tx) => tx.setData("/a", ""),
+  check: (tx) => tx.check("/a"),
+  createIfAbsent: (tx) => tx.createIfAbsent("/a"),
+  checkAbsent: (tx) => tx.checkAbsent("/a"),
+  deleteSubtree: (tx) => tx.deleteSubtree("/a"),
+  commit: (tx) => tx.commit(),
+};
+
+for (const [name, call] of Object.entries(AFTER_COMMIT)) {
+  test(`a committed transaction refuses ${name}`, async () => {
+    const { zk } = await startHarness();
+    const tx = zk.multi();
+    tx.commit().catch(() => undefined);
+    await assert.rejects(async () => call(tx), { name: "BadArgumentsError", message: /already committed/ });
+    assert.equal(tx.size, 0);
+  });
+}

@@ -53,7 +53,7 @@ export interface TransactionHost {
 /**
  * Builds an atomic batch of writes (a multi). Create one with `zk.multi()`. The result is a typed tuple with one entry
  * for each operation. The builder methods throw a {@link ClientOptionError} (a TypeError) for an argument of the wrong
- * type, and a {@link BadArgumentsError} for an invalid value.
+ * type, and a {@link BadArgumentsError} for an invalid value or after `commit`.
  * @example
  * const [, created, stat] = await zk
  *   .multi()
@@ -104,9 +104,9 @@ export class Transaction<Results extends readonly unknown[] = []> {
       acl: copyAcl(acl),
       flags: mode,
     };
-    if (isTtl(mode)) this.#ops.push({ type: OpCode.createTTL, ...commonFields, ttl: BigInt(ttlMs ?? 0) });
+    if (isTtl(mode)) this.#add({ type: OpCode.createTTL, ...commonFields, ttl: BigInt(ttlMs ?? 0) });
     else
-      this.#ops.push({
+      this.#add({
         type: mode === CreateMode.CONTAINER ? OpCode.createContainer : OpCode.create2,
         ...commonFields,
       });
@@ -119,7 +119,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
     const { version = -1 } = options;
     const fullPath = this.#host.resolve("delete", path, false);
     throwIfInvalid("delete", path, versionProblem(version));
-    this.#ops.push({ type: OpCode.delete, path: fullPath, version });
+    this.#add({ type: OpCode.delete, path: fullPath, version });
     return this as unknown as Transaction<[...Results, undefined]>;
   }
 
@@ -137,7 +137,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
     const { version = -1, codec } = options;
     const fullPath = this.#host.resolve("setData", path, false);
     throwIfInvalid("setData", path, versionProblem(version));
-    this.#ops.push({
+    this.#add({
       type: OpCode.setData,
       path: fullPath,
       data: bytesOf(encodeOrThrow("setData", path, data, codec)),
@@ -152,7 +152,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
     const { version = -1 } = options;
     const fullPath = this.#host.resolve("check", path, false);
     throwIfInvalid("check", path, versionProblem(version));
-    this.#ops.push({ type: OpCode.check, path: fullPath, version });
+    this.#add({ type: OpCode.check, path: fullPath, version });
     return this as unknown as Transaction<[...Results, undefined]>;
   }
 
@@ -181,7 +181,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
     const fullPath = this.#host.resolve("createIfAbsent", path, false);
     throwIfInvalid("createIfAbsent", path, createIfAbsentProblem(mode));
     const bytes = bytesOf(encodeOrThrow("createIfAbsent", path, data, codec));
-    this.#ops.push({ type: ExtendedOp.createIfNotExists, path: fullPath, data: bytes, acl: copyAcl(acl), flags: mode });
+    this.#add({ type: ExtendedOp.createIfNotExists, path: fullPath, data: bytes, acl: copyAcl(acl), flags: mode });
     return this;
   }
 
@@ -194,7 +194,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
   checkAbsent(path: string): Transaction<[...Results, undefined]> {
     throwIfError(pathCallError(SIGNATURES.multiCheckAbsent, arguments.length, path));
     const fullPath = this.#host.resolve("checkAbsent", path, false);
-    this.#ops.push({ type: ExtendedOp.checkNotExists, path: fullPath, version: -1 });
+    this.#add({ type: ExtendedOp.checkNotExists, path: fullPath, version: -1 });
     return this as unknown as Transaction<[...Results, undefined]>;
   }
 
@@ -208,7 +208,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
   deleteSubtree(path: string): Transaction<[...Results, undefined]> {
     throwIfError(pathCallError(SIGNATURES.multiDeleteSubtree, arguments.length, path));
     const fullPath = this.#host.resolve("deleteSubtree", path, false);
-    this.#ops.push({ type: ExtendedOp.removeRecursive, path: fullPath, limit: NO_NODE_LIMIT });
+    this.#add({ type: ExtendedOp.removeRecursive, path: fullPath, limit: NO_NODE_LIMIT });
     return this as unknown as Transaction<[...Results, undefined]>;
   }
 
@@ -219,12 +219,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
    */
   async commit(options?: CallOptions): Promise<Results> {
     throwIfError(callError(SIGNATURES.commit, arguments.length, options));
-    if (this.#committed) {
-      throw requestError(ErrorCode.BADARGUMENTS, {
-        op: "multi",
-        detail: "the transaction was already committed; build a new one",
-      });
-    }
+    this.#assertNotCommitted();
     if (!this.isCommitAllowed) {
       throw requestError(ErrorCode.BADARGUMENTS, {
         op: "multi",
@@ -242,6 +237,19 @@ export class Transaction<Results extends readonly unknown[] = []> {
         this.#host,
       );
     return results.map((result) => outcomeOf(result, this.#host)) as unknown as Results;
+  }
+
+  #add(op: MultiOp): void {
+    this.#assertNotCommitted();
+    this.#ops.push(op);
+  }
+
+  #assertNotCommitted(): void {
+    if (!this.#committed) return;
+    throw requestError(ErrorCode.BADARGUMENTS, {
+      op: "multi",
+      detail: "the transaction was already committed; add all operations before the commit, or build a new one",
+    });
   }
 }
 

@@ -1,7 +1,7 @@
 /** Checks that every method with a synchronous transaction callback follows the same rule. */
 import assert from "node:assert/strict";
 import { runInNewContext } from "node:vm";
-import { type Transaction, text, type ZooKeeper } from "@vivarium/client";
+import { BadArgumentsError, type Transaction, text, type ZooKeeper } from "@vivarium/client";
 import { MultiLock, Mutex, NotHeldError, Queue } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
@@ -73,6 +73,18 @@ for (const [method, hold] of Object.entries(HOLDERS)) {
       await handle.release();
     });
   }
+
+  recipeTest(`${method} does not ignore a write that is added after its callback returned`, async ({ server, zk }) => {
+    const { handle, commit } = await server.advanceUntil(hold(zk));
+    let lateWrite: Promise<void> | undefined;
+    const build: Build = (tx) => {
+      const adding = Promise.resolve().then(() => tx.create("/out"));
+      lateWrite = assert.rejects(adding, BadArgumentsError);
+    };
+    await server.advanceUntil(commit(build));
+    await lateWrite;
+    await handle.release();
+  });
 }
 
 recipeTest("guard checks the lock even if its callback adds no operation", async ({ zk }) => {
