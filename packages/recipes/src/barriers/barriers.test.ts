@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CodecError, RequestTimeoutError, worldACL, type ZooKeeper } from "@vivarium/client";
+import { CodecError, CreateMode, RequestTimeoutError, worldACL, type ZooKeeper } from "@vivarium/client";
 import {
   Barrier,
   type BarrierMembership,
@@ -180,6 +180,34 @@ recipeTest("a surplus member waits for the next round", async ({ server, zk, ass
   const next = await server.advanceUntil(Promise.all([third, barrier.enter()]));
   await Promise.all([...membership, ...next].map((waiter: BarrierMembership) => waiter.leave()));
 });
+
+recipeTest("a member with another size fails alone, even if others arrive behind it", async ({ server, zk }) => {
+  const pass = (members: number) => new DoubleBarrier(zk, PATH, { members }).run(() => "passed").catch(String);
+  const outcomes = await server.advanceUntil(Promise.all([3, 2, 3, 2, 3].map(pass)), { limitMs: 5000 });
+  const failure = `RecipeError: ${PATH} is waiting for 3 members, but this barrier was created with 2`;
+  assert.deepEqual(
+    outcomes.map((outcome) => outcome.replace(/: use the same.*/, "")),
+    ["passed", failure, "passed", failure, "passed"],
+  );
+});
+
+recipeTest(
+  "a member behind one with another size fails once that one is the first",
+  async ({ server, zk, assertPending }) => {
+    const barrier = new DoubleBarrier(zk, PATH, { members: 3 });
+    const controller = new AbortController();
+    const first = barrier.enter(controller).catch(() => undefined);
+    await assertPending(first);
+    // The node of a process that was killed before it could notice the difference.
+    const name = "_c_6e3ac9b2-0000-4000-8000-000000000000-of-2-member-";
+    const { path } = await zk.create(`${PATH}/${name}`, "", { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
+    const last = barrier.enter();
+    await assertPending(last);
+    controller.abort();
+    await assert.rejects(server.advanceUntil(last), /is waiting for 2 members/);
+    await zk.delete(path);
+  },
+);
 
 // Curator blocked forever here (CURATOR-536) and leaked its node (CURATOR-80).
 recipeTest("a member that times out in leave() has still left", async ({ server, zk }) => {

@@ -33,8 +33,8 @@ const sizeOf = ({ name }: Member): number => Number(/-of-(\d+)-member-/.exec(nam
 /** Options for {@link DoubleBarrier}. */
 export interface DoubleBarrierOptions extends Omit<LockOptions, "format"> {
   /**
-   * The number of members in a round, at least 1. `enter` and `run` reject with a `RecipeError` if a member with another
-   * value is already waiting.
+   * The number of members in a round, at least 1. `enter` and `run` reject with a `RecipeError` if the first waiting
+   * member has another value.
    */
   members: number;
 }
@@ -96,7 +96,7 @@ export class DoubleBarrier {
    * Joins the barrier and waits for the other members. A caller that times out or aborts is no longer counted.
    * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError,
    *   MissingChrootError
-   * @throws RecipeError if a member with another value of `members` is already waiting
+   * @throws RecipeError if the first waiting member has another value of `members`
    */
   enter(options: WaitOptions = {}): Promise<BarrierMembership> {
     return this.#enter("enter", options);
@@ -153,6 +153,7 @@ export class DoubleBarrier {
   /** Waits for the round to start. Returns null if the member's node belongs to a replaced session. */
   #waitForRound(ownNode: OwnNode, deadline: Deadline): Promise<Round | null> {
     const queue = this.#queue;
+    const size = this.#options.members;
     return until(queue.zk, deadline, async (reader) => {
       for (;;) {
         const [barrierNode, memberNode] = await Promise.all([reader.data(queue.path), reader.data(ownNode.path)]);
@@ -162,31 +163,34 @@ export class DoubleBarrier {
         const last = MEMBER_NAMES.parse(barrierNode.data?.toString() ?? "");
         if (last !== undefined && compareSequence(ownNode, last) <= 0) return { last, czxid };
         const members = await queue.members(deadline);
-        const waiting = this.#agreeing(
-          members.filter((member) => last === undefined || compareSequence(member, last) > 0),
-          ownNode,
-        );
-        if (waiting.length < this.#options.members) return undefined;
-        // A caller that has given up must not start a round.
-        deadline.check();
-        await this.#startRound(waiting, version, deadline);
+        const waiting = members
+          .filter((member) => last === undefined || compareSequence(member, last) > 0)
+          .sort(compareSequence);
+        const [first] = waiting;
+        if (first === undefined) return undefined;
+        if (sizeOf(first) !== size) throw this.#sizeError(first);
+        // A round admits everyone up to its last member, so it must end before a member with another size.
+        const other = waiting.find((member) => sizeOf(member) !== size);
+        if (other !== undefined) waiting.splice(waiting.indexOf(other));
+        if (waiting.length >= size) {
+          // A caller that has given up must not start a round.
+          deadline.check();
+          await this.#startRound(waiting, version, deadline);
+          continue;
+        }
+        if (other === undefined || compareSequence(other, ownNode) > 0) return undefined;
+        // The other member fails and leaves, unless the first one leaves before it has noticed the difference.
+        const exist = await Promise.all([first, other].map((member) => reader.watchIfExists(queue.pathOf(member))));
+        if (!exist.includes(false)) return undefined;
       }
     });
   }
 
-  /**
-   * Returns the waiting members ahead of the first one that expects another size, because a round admits everyone up to
-   * its last member.
-   * @throws RecipeError if that one is ahead of this member. Otherwise it is the one that fails.
-   */
-  #agreeing(waiting: Member[], ownNode: OwnNode): Member[] {
-    const { members } = this.#options;
-    const other = waiting.sort(compareSequence).find((member) => sizeOf(member) !== members);
-    if (other === undefined) return waiting;
-    if (compareSequence(other, ownNode) > 0) return waiting.slice(0, waiting.indexOf(other));
+  #sizeError(first: Member): RecipeError {
     const { path } = this.#queue;
-    const problem = `${path} is waiting for ${sizeOf(other)} members, but this barrier was created with ${members}`;
-    throw new RecipeError(path, `${problem}: use the same value everywhere, or a new path for the new value`);
+    const { members } = this.#options;
+    const problem = `${path} is waiting for ${sizeOf(first)} members, but this barrier was created with ${members}`;
+    return new RecipeError(path, `${problem}: use the same value everywhere, or a new path for the new value`);
   }
 
   /** Tries to start a round. The caller's next read shows whether this succeeded or lost a race. */

@@ -81,14 +81,13 @@ const doubleBarrier = [
       await sleep(100);
       const parts = [`${first.setting} members`, `created with ${second.setting}`, "use the same"];
       await expectRejection(pass(second, 1), ...parts);
-      await sleep(100);
       await Promise.all([waiting, pass(first, first.setting - 1)]);
     }
     await old.leave();
     await pass(next, next.setting);
   }),
   versionCase<number>("members, arriving at once", [2, 3], async ({ old, next }) => {
-    // The process that is first, the lone member of the new version must not pass, and not all may wait in silence.
+    // Whichever member is first, the lone member of the new version must not pass, and not all may wait in silence.
     const outcomes = await Promise.allSettled([pass(old, old.setting), pass(next, 1)]);
     assert.equal(outcomes[1].status, "rejected");
     assert.match(outcomes.map((outcome) => "reason" in outcome && outcome.reason).join(), /use the same/);
