@@ -1,6 +1,14 @@
 // cspell:ignore chekcout
 import assert from "node:assert/strict";
-import { CodecError, json, type RequestError, type StandardSchema, schema, type ZooKeeper } from "@vivarium/client";
+import {
+  CodecError,
+  json,
+  type RequestError,
+  type StandardSchema,
+  schema,
+  worldACL,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { ObservedClient } from "../contract/observed-client.ts";
 import { Configuration, FeatureFlags } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
@@ -148,6 +156,33 @@ recipeTest(
     await config.close();
   },
 );
+
+recipeTest("start() reads the value again, even if a subscriber has kept the invalid one", async ({ server, zk }) => {
+  await server.seed({ limits: '{"threads":5}' });
+  const values: Limits[] = [];
+  const config = new Configuration(zk, "/limits", options);
+  config.subscribe(() => values.push(config.value));
+  await assert.rejects(config.start(), CodecError);
+  await assert.rejects(config.start(), CodecError);
+  await config.set({ connections: 2 });
+  await config.start();
+  assert.deepEqual(values, [{ connections: 2 }]);
+  await config.close();
+});
+
+recipeTest("flags do not start on their defaults if their parent cannot be read", async ({ server, zk }) => {
+  await server.seed({ flags: { dark: "true" } });
+  await zk.setACL("/flags", [worldACL("c")]);
+  const flags = new FeatureFlags(zk, "/flags", { dark: false }, { onError: () => undefined });
+  await assert.rejects(flags.start(), { name: "NoAuthError", path: "/flags" });
+});
+
+recipeTest("the data of the flags' parent is not taken for a flag of the same name", async ({ server, zk }) => {
+  await server.seed({ search: "The flags of the search team", "search/search": "true" });
+  const flags = await new FeatureFlags(zk, "/search", { search: false }, { onError: () => undefined }).start();
+  assert.equal(flags.isOn("search"), true);
+  await flags.close();
+});
 
 for (const [stored, nodes, connections] of [
   ["an empty node", { limits: "" }, 1],

@@ -1,4 +1,4 @@
-import { childPath, type DataCodec, json, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { childPath, type DataCodec, json, NoAuthError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { checkOptions, copyValue, type OptionNames } from "@vivarium/client/internal";
 import { ChildrenCache } from "../caches/index.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
@@ -142,9 +142,12 @@ export class FeatureFlags<Name extends string = string> extends ChildrenCache<Fe
 
   /** @internal */
   protected override startProblem(): Error | undefined {
-    return [...this.problems].find(([path]) =>
-      Object.hasOwn(this.#defaults, path.slice(path.lastIndexOf("/") + 1)),
-    )?.[1];
+    const { path, problems } = this;
+    // The data of the parent is not used, but an unreadable parent hides every flag.
+    const ofParent = problems.get(path);
+    if (ofParent instanceof NoAuthError) return ofParent;
+    const name = this.names.find((name) => Object.hasOwn(this.#defaults, name) && problems.has(childPath(path, name)));
+    return name === undefined ? undefined : problems.get(childPath(path, name));
   }
 
   #checkName(name: Name): void {

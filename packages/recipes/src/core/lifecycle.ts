@@ -98,6 +98,11 @@ export class Lifecycle {
   ): Promise<void> {
     const { zk, path } = this.#source;
     const deadline = new Deadline(zk, options, { op, path });
+    if (this.#run?.isKept === true && this.#run.refusal !== undefined) {
+      // The caller may just have removed the cause, which the running work would notice only later.
+      this.#stopRun();
+      this.startInBackground();
+    }
     let wake = (): void => undefined;
     const waiter = (): void => wake();
     this.#waiters.add(waiter);
