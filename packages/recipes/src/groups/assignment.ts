@@ -7,6 +7,7 @@ const KEY_LENGTH = 8;
 /** Every member reads every list, so a longer list is published only as a digest. This many keys take 32 KB. */
 export const MAX_PUBLISHED_ITEMS = 4000;
 const KEYS_PREFIX = "items ";
+const DIGEST_PREFIX = "digest ";
 
 const digestOf = (text: string): string => createHash("sha256").update(text).digest("base64url");
 
@@ -21,7 +22,7 @@ export class ItemList {
     this.#keyByItem = new Map(Array.from(items, (item) => [item, digestOf(item).slice(0, KEY_LENGTH)]));
     this.#keys = [...new Set(this.#keyByItem.values())].sort();
     const keys = this.#keys.join("");
-    this.data = this.#keys.length > MAX_PUBLISHED_ITEMS ? `digest ${digestOf(keys)}` : KEYS_PREFIX + keys;
+    this.data = this.#keys.length > MAX_PUBLISHED_ITEMS ? DIGEST_PREFIX + digestOf(keys) : KEYS_PREFIX + keys;
   }
 
   /**
@@ -40,6 +41,12 @@ export class ItemList {
     }
     const workers = assign(lists);
     return [...this.#keyByItem].filter(([, key]) => workers.get(key) === memberName).map(([item]) => item);
+  }
+
+  /** Returns the name of a member whose list differs from this one, while one of the two is only published as a digest. */
+  findMismatch(published: ReadonlyMap<string, string>): string | undefined {
+    const isDigest = (data: string): boolean => data.startsWith(DIGEST_PREFIX);
+    return [...published].find(([, data]) => data !== this.data && (isDigest(data) || isDigest(this.data)))?.[0];
   }
 }
 

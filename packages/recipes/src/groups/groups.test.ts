@@ -13,6 +13,7 @@ import {
   TtlNode,
 } from "../index.ts";
 import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
+import { ItemList, MAX_PUBLISHED_ITEMS } from "./assignment.ts";
 
 recipeTest(
   "a persistent node is re-created in a new session with its latest data",
@@ -219,6 +220,23 @@ recipeTest(
     await server.advanceUntil(running);
   },
 );
+
+recipeTest("a different list that is too long to publish is reported once", async ({ server, zk, advance }) => {
+  const errors: unknown[] = [];
+  const partitioner = new SetPartitioner(zk, "/shards", ["0", "1"], { onError: (error) => errors.push(error) });
+  const controller = new AbortController();
+  const running = partitioner.run(() => undefined, controller);
+  const { data } = new ItemList(Array.from({ length: MAX_PUBLISHED_ITEMS + 1 }, (_, at) => String(at)));
+  const others = ["b", "c"].map((name) => new PersistentNode(zk, `/shards/members/${name}`, data));
+  for (const other of others) {
+    await other.start();
+    await advance(100);
+  }
+  assert.deepEqual([partitioner.held.size, errors.length], [2, 1]);
+  assert.match(String(errors[0]), /member b lists other items than the 2 of this member.*more than 4000 items/);
+  controller.abort();
+  await server.advanceUntil(Promise.all([running, ...others.map((other) => other.close())]));
+});
 
 recipeTest("a task error restarts only the task of its item, and leaks no nodes", async ({ server, zk }) => {
   const controller = new AbortController();

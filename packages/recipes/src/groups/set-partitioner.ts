@@ -5,12 +5,12 @@ import { isCancellation, linkedAbortController, pause, untilAborted } from "../c
 import { checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
-import { EvictedError } from "../core/errors.ts";
+import { EvictedError, RecipeError } from "../core/errors.ts";
 import { retryDelayMs } from "../core/retry-delay.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { TaskRunner } from "../core/task-runner.ts";
 import { type LockHandle, LockInternals, type LockMode, nearestPredecessor } from "../locking/index.ts";
-import { ItemList } from "./assignment.ts";
+import { ItemList, MAX_PUBLISHED_ITEMS } from "./assignment.ts";
 import { checkNodeOptions } from "./node-options.ts";
 import { PersistentNode } from "./persistent-node.ts";
 
@@ -137,11 +137,16 @@ export class SetPartitioner {
     const owner = { recipe: RECIPE, root: this.path };
     const member = new PersistentNode(zk, this.#memberPath, this.#items.data, { acl: this.#acl, onError }, owner);
     const members = new ChildrenCache(zk, childPath(this.path, "members"), { codec: text, onError });
-    const assignment = members.select(({ entries }) => this.#items.assignedTo(this.name, entries));
+    const assignment = members.select(
+      ({ entries }) => [this.#items.assignedTo(this.name, entries), this.#items.findMismatch(entries)] as const,
+    );
+    let hadMismatch = false;
     member.ended.catch(fail);
     try {
       await member.start({ signal });
-      for await (const items of assignment.values({ signal })) {
+      for await (const [items, otherMember] of assignment.values({ signal })) {
+        if (otherMember !== undefined && !hadMismatch) this.#reportMismatch(otherMember);
+        hadMismatch = otherMember !== undefined;
         const assigned = new Set(items);
         for (const [item, task] of tasks) if (!assigned.has(item)) task.stop.abort();
         for (const item of assigned) {
@@ -159,6 +164,13 @@ export class SetPartitioner {
     await Promise.all([...tasks.values()].map(({ done }) => done));
     await awaitCleanUpBriefly(source, Promise.all([member.close(), members.close()])).catch(fail);
     if (failure !== undefined) throw failure.error;
+  }
+
+  #reportMismatch(otherMember: string): void {
+    const problem = `member ${otherMember} lists other items than the ${this.#lockPaths.size} of this member`;
+    const effect = `a list of more than ${MAX_PUBLISHED_ITEMS} items is not published, so the load can be very uneven`;
+    const error = new RecipeError(this.path, `${problem}; ${effect} until all members pass the same items`);
+    reportError(this.#source, "the members disagree", error);
   }
 
   /** Acquires the item's lock and runs `work`, again after each failure or loss of the lock, until `stop` is aborted. */
