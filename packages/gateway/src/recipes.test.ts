@@ -396,8 +396,8 @@ test("a cluster job is shown with its last run, also when no process runs it, an
 });
 
 const MINUTE_MS = 60_000;
-/** Long enough for the gateway to conclude that no item is being removed. */
-const QUIET_MS = 16_000;
+/** Two polls of the console: long enough for the gateway to conclude that no item is being removed. */
+const QUIET_MS = 6000;
 
 async function filled<Kind extends Queue<string> | ShardedQueue<string>>(queue: Kind, count = 5): Promise<Kind> {
   for (let index = 0; index < count; index++) await queue.put("a");
@@ -406,6 +406,10 @@ async function filled<Kind extends Queue<string> | ShardedQueue<string>>(queue: 
 const plain = (zk: ZooKeeper, options = {}) => filled(new Queue(zk, "/q", { codec: text, ...options }));
 const sharded = (zk: ZooKeeper, count = 5) => filled(new ShardedQueue(zk, "/q", { codec: text, shardItems: 1 }), count);
 const finishOne = async (queue: BaseQueue<string>) => (await queue.take()).done();
+async function refilled(queue: Queue<string> | ShardedQueue<string>): Promise<void> {
+  await finishOne(await filled(queue, 1));
+  await filled(queue);
+}
 const rawEntry = (zk: ZooKeeper, prefix = "queue-", options = {}) =>
   zk.create(`/q/${prefix}`, "a", { mode: CreateMode.PERSISTENT_SEQUENTIAL, makeParents: true, ...options });
 const dueIn = (zk: ZooKeeper, ms: number) =>
@@ -423,6 +427,12 @@ const stalls: readonly [title: string, minutes: (number | null)[], fill: (zk: Zo
   ["was filled by Curator and has no worker", [10, 10], rawEntry],
   ["has lost its worker", [null, 10], async (zk) => finishOne(await plain(zk))],
   ["has shards and has lost its worker", [null, 10], async (zk) => finishOne(await sharded(zk))],
+  ["lost its worker while it was empty", [10, 10], async (zk) => refilled(new Queue(zk, "/q", { codec: text }))],
+  [
+    "has shards and lost its worker while it was empty",
+    [10, 10],
+    (zk) => refilled(new ShardedQueue(zk, "/q", { codec: text, shardItems: 2 })),
+  ],
   [
     "has a producer and has lost its worker",
     [null, 10],
@@ -445,6 +455,14 @@ const stalls: readonly [title: string, minutes: (number | null)[], fill: (zk: Zo
     "has a slow Curator consumer without locks",
     [null, null],
     (zk) => Promise.all([rawEntry(zk), rawEntry(zk)]).then(([{ path }]) => zk.delete(path)),
+  ],
+  [
+    "was filled by this library and has a Curator consumer without locks",
+    [null, null],
+    async (zk) => {
+      await plain(zk);
+      return async () => zk.delete(`/q/${(await zk.getChildren("/q")).children.sort()[0]}`);
+    },
   ],
   ["has only new items", [null, null], async (zk) => () => rawEntry(zk)],
   ["has a new item with an old due time", [null, null], async (zk) => () => dueIn(zk, -60 * MINUTE_MS)],

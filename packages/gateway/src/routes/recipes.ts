@@ -25,7 +25,7 @@ const stalledMs = z
   .int()
   .nullable()
   .describe(
-    "For how many milliseconds an item has been due, if that is a minute or more and no consumer is active. Otherwise null. If the queue has had a consumer, this takes two requests that are 15 s apart.",
+    "For how many milliseconds an item has been due, if that is a minute or more and no consumer is active. Otherwise null. If a consumer was active after the item was added, this takes two requests that are 5 s apart.",
   );
 const summaryShape = {
   path: z.string(),

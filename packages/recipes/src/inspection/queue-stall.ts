@@ -2,7 +2,8 @@
  * Detects a stalled queue: an item has been due for long, no item is locked, and no item is being removed.
  *
  * A worker between two items holds no lock, and ZooKeeper does not record when a child was deleted. One look therefore
- * suffices only if no item was ever removed. Otherwise, the number of removals must stay the same between two looks.
+ * suffices only if no item was ever removed, or if the overdue item is newer than the last lock. Otherwise, the number of
+ * removals must stay the same between two looks.
  */
 import { createHash } from "node:crypto";
 import { childPath, NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
@@ -26,7 +27,7 @@ import {
 /** How long an item must have been due. */
 const MIN_DUE_MS = 60_000;
 /** How long no item must have been removed. */
-const MIN_QUIET_MS = 15_000;
+const MIN_QUIET_MS = 5000;
 /** Consumers take from the oldest shards first, so only these are examined. */
 const MAX_EXAMINED_SHARDS = 32;
 /** The most entries that are searched for an overdue one. It is the default `maxItems`. */
@@ -52,8 +53,11 @@ export async function measureStall(inspection: Inspection, layout: QueueLayout):
     const firstShard = isSharded ? Number(roots[0]?.slice(-10)) : 0;
     const removals = stores.reduce((sum, store) => sum + store.removals, 0);
     const hasHadConsumer = firstShard !== 0 || removals !== 0;
-    if (hasHadConsumer && quietMs(zk, path, `${firstShard} ${removals}`) < MIN_QUIET_MS) return null;
-    return await overdueMs(inspection, stores);
+    const isQuiet = !hasHadConsumer || quietMs(zk, path, `${firstShard} ${removals}`) >= MIN_QUIET_MS;
+    const lastLockZxid = Math.max(...stores.map((store) => store.lastLockZxid));
+    if (!isQuiet && lastLockZxid === 0) return null;
+    const item = await findOverdue(inspection, stores);
+    return item !== null && (isQuiet || item.czxid > lastLockZxid) ? item.dueForMs : null;
   } catch (error) {
     if (error instanceof NoAuthError || error instanceof NoNodeError) return null;
     throw error;
@@ -70,6 +74,8 @@ interface Store {
   /** The parent of the entries. */
   readonly path: string;
   readonly removals: number;
+  /** When a lock was last created or deleted, or 0 if there has been none. */
+  readonly lastLockZxid: number;
   readonly hasLocksParent: boolean;
   readonly mayBeRunning: boolean;
 }
@@ -77,13 +83,15 @@ interface Store {
 async function readStore(zk: ZooKeeper, root: string, isNested: boolean): Promise<Store> {
   const { entries: path, locks } = queueNodesOf(root, isNested);
   // The locks are read first, so that a job that ends between the reads shows as a removal.
-  const lockCount = (await sampleChildren(zk, locks, 1))?.total;
+  const taken = await sampleChildren(zk, locks, 1);
+  const lastLockZxid = taken?.stat.cversion ? taken.stat.pzxid : 0;
   const stat = await zk.exists(path);
   // `cversion` counts creations and deletions. An item is deleted when it is done, and when an attempt has failed.
   const removals = stat === null ? 0 : (stat.cversion - stat.numChildren) / 2;
-  const hasLocksParent = lockCount !== undefined || (await readIfExists(zk, locks, 0)) !== undefined;
+  const hasLocksParent = taken !== null || (await readIfExists(zk, locks, 0)) !== undefined;
   // If the locks' parent is missing although items were removed, the consumers use another `lockPath`, or no locks.
-  return { path, removals, hasLocksParent, mayBeRunning: hasLocksParent ? lockCount !== 0 : removals !== 0 };
+  const mayBeRunning = hasLocksParent ? taken?.total !== 0 : removals !== 0;
+  return { path, removals, lastLockZxid, hasLocksParent, mayBeRunning };
 }
 
 /** Records a look at a queue, and returns for how long its removals are known to have stayed the same. */
@@ -100,8 +108,11 @@ function quietMs(zk: ZooKeeper, path: string, removals: string): number {
   return nowMs - look.sinceMs;
 }
 
-/** Searches for an item that has existed and been due for `MIN_DUE_MS`, and returns for how long. */
-async function overdueMs({ zk, reserveMemory }: Inspection, stores: readonly Store[]): Promise<number | null> {
+/** Searches for an item that has existed and been due for `MIN_DUE_MS`. */
+async function findOverdue(
+  { zk, reserveMemory }: Inspection,
+  stores: readonly Store[],
+): Promise<{ dueForMs: number; czxid: number } | null> {
   const nowMs = zk.environment.clock.wallMs();
   let examined = 0;
   for (const { path, hasLocksParent } of stores) {
@@ -117,7 +128,7 @@ async function overdueMs({ zk, reserveMemory }: Inspection, stores: readonly Sto
         // An odd version shows a consumer whose lock is at another path, or else one that has crashed.
         if (stat === null || (!hasLocksParent && Claim.isAbandoned(stat))) return null;
         const dueForMs = Math.floor(nowMs - Math.max(stat.ctime, oldest.dueMs));
-        if (dueForMs >= MIN_DUE_MS) return dueForMs;
+        if (dueForMs >= MIN_DUE_MS) return { dueForMs, czxid: stat.czxid };
       }
       examined += children.length;
       if (examined >= MAX_EXAMINED_ENTRIES) return null;
