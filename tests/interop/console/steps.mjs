@@ -476,6 +476,7 @@ export const steps = {
       for (const route of shown) {
         await open(page, gateway, route);
         await page.reload();
+        if (width === 400) await button(page, "Tree").click();
         const readySelector = { "/clients/": "td", "/ensemble/": "canvas" }[route] ?? ".row";
         await page.locator(readySelector).first().waitFor();
         await assertAccessible(page, axe, `${route} at ${width} pixels, ${scheme}`);
