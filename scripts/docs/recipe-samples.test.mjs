@@ -159,7 +159,7 @@ function start(server, code, globals) {
 }
 
 /** Rejects unless the sample prints its output without a warning. A program must then clean up and end on `signal`. */
-async function check({ code, isProgram, scenario }, signal = "SIGINT") {
+async function check({ code, isProgram, scenario }, signal = "SIGINT", { isOutage = false } = {}) {
   const server = await TestServer.start({ time: "virtual", settings: { extendedTypesEnabled: true } });
   const until = (promise) => server.advanceUntil(promise, { limitMs: LIMIT_MS });
   const events = new EventEmitter();
@@ -187,7 +187,12 @@ async function check({ code, isProgram, scenario }, signal = "SIGINT") {
     assert.match(output, scenario.output);
     if (scenario.creates !== undefined) assert.ok(server.node(scenario.creates), `${scenario.creates} is missing`);
     if (scenario.deletes !== undefined) assert.equal(server.node(scenario.deletes), undefined);
-    if (isProgram) {
+    if (isOutage) {
+      await server.kill();
+      await server.advance(SHUTDOWN_MS);
+      const handled = events.listeners(signal).map((listener) => listener());
+      await server.advanceUntil(Promise.all([ended, ...handled]), { limitMs: SHUTDOWN_MS });
+    } else if (isProgram) {
       events.emit(signal);
       assert.equal(events.listenerCount(signal), 0, `a second ${signal} must kill the process`);
       await server.advanceUntil(ended, { limitMs: SHUTDOWN_MS });
@@ -221,6 +226,10 @@ test("the samples have no type errors", () => assert.deepEqual(sampleTypeProblem
 for (const sample of samples) {
   if (!sample.isProgram) test(`${sample.label} runs`, () => check(sample));
   else for (const signal of SIGNALS) test(`${sample.label} runs, and ends on ${signal}`, () => check(sample, signal));
+}
+
+for (const sample of samples.filter(({ isProgram, code }) => isProgram && code.includes("SIGINT"))) {
+  test(`${sample.label} ends on SIGINT while the server is down`, () => check(sample, "SIGINT", { isOutage: true }));
 }
 
 const programOf = (page) => samples.find(({ label }) => label === `docs/recipes/${page}.md, sample 1`);
