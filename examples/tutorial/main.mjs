@@ -21,7 +21,6 @@ console.log(`${name} listens on port ${port}, pid ${process.pid}`);
 async function onSignal() {
   clearInterval(timer);
   server.close();
-  await reporter.close();
   await zk.close();
 }
 process.once("SIGINT", onSignal).once("SIGTERM", onSignal);
