@@ -36,11 +36,14 @@ export class Isolation<T> {
     const { zk } = this.#settings;
     // No job can start on a terminated client. The attempt to lock the entry reports that, which ends the worker.
     if (isClientTerminated(zk)) return () => undefined;
+    const mustRunAlone = this.#mustRunAlone(entry);
+    const { admitted, leave } = gateOf(zk).enter(mustRunAlone);
+    // Setting up a wait for every job would cost a tenth of the throughput.
+    if (admitted === null) return leave;
     const [terminated, stopListening] = sessionEventWhere(zk, () => isClientTerminated(zk));
-    const watch = this.#mustRunAlone(entry) ? new AbortController() : undefined;
+    const watch = mustRunAlone ? new AbortController() : undefined;
     const taken = watch && this.#untilTaken(store, entry, watch.signal);
     const interruptions = [terminated, ...(taken ? [taken] : [])];
-    const { admitted, leave } = gateOf(zk).enter(taken !== undefined);
     try {
       if ((await deadline.wait(Promise.race([admitted, ...interruptions]))) !== "taken") return leave;
       leave();

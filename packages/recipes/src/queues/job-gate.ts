@@ -2,8 +2,8 @@ import type { Clock, Timer } from "@vivarium/client";
 
 /** One job's place at a {@link JobGate}. */
 export interface GateTicket {
-  /** Resolves when the job may start. */
-  readonly admitted: Promise<void>;
+  /** Resolves when the job may start. Null if it may start at once. */
+  readonly admitted: Promise<void> | null;
   /** Ends the job or its wait. It is safe to call repeatedly. */
   leave(): void;
 }
@@ -38,7 +38,7 @@ export class JobGate {
     const job = { isExclusive, start };
     this.#waiting.add(job);
     this.#admit();
-    return { admitted, leave: () => this.#leave(job) };
+    return { admitted: this.#running.has(job) ? null : admitted, leave: () => this.#leave(job) };
   }
 
   #leave(job: Job): void {
