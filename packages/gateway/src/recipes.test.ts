@@ -680,7 +680,8 @@ test("a view reads a few megabytes of large dead letters, and lists the others, 
 
 test("a view shows the cause and the stack of a dead letter, within limits", async (t) => {
   const fixture = await startGateway(t);
-  const letter = (fields: object) => `${JSON.stringify({ rank: 0, attempts: 1, error: "e", ...fields })}\n`;
+  const letter = (fields: object) =>
+    `${JSON.stringify({ rank: 0, attempts: 1, error: "e", prefix: "queue-", ...fields })}\n`;
   await fixture.server.seed({
     [PLAIN_ENTRY]: "",
     "/q-dead/dead-0000000000": letter({ cause: "refused", stack: "at job" }),
@@ -703,7 +704,7 @@ test("a view parses neither a long header nor a large instance", async (t) => {
   const instance = (id: string, payload: unknown) => JSON.stringify({ name: "api", id, port: 1, payload });
   await fixture.server.seed({
     [PLAIN_ENTRY]: "",
-    "/q-dead/dead-0000000000": `{"rank":0,"attempts":1,"error":"e"${" ".repeat(100_000)}}\n`,
+    "/q-dead/dead-0000000000": `{"rank":0,"attempts":1,"error":"e","prefix":"queue-"${" ".repeat(100_000)}}\n`,
     "/api/a": instance("a", 1),
     "/api/b": instance("b", Array(2000).fill([])),
     "/api/c": instance("c", "x".repeat(100_000)),

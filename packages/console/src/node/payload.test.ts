@@ -7,7 +7,7 @@ import { readableText, unwrapPayload, wrapPayload } from "./payload.ts";
 const hex = (digits: string) => Buffer.from(digits.replaceAll(" ", ""), "hex");
 const item = (value: Buffer) => Buffer.concat([hex("00010001 01 000000"), Buffer.of(value.length), value, hex("02")]);
 const letter = (body: Buffer) =>
-  Buffer.concat([Buffer.from('{"rank":0,"id":"a7","attempts":5,"error":"failed"}\n'), body]);
+  Buffer.concat([Buffer.from('{"rank":0,"id":"a7","attempts":5,"prefix":"queue-","error":"failed"}\n'), body]);
 const hi = Buffer.from("hi");
 
 test("a payload is extracted from its envelopes, and an edited payload gets the same ones", async () => {
@@ -38,9 +38,9 @@ test("data that only resembles an envelope is shown whole", async () => {
     hex("00010001 01 00000002 6869 03"),
     hex("00010001 01 00000001 68 01 00000001 69 02"),
     Buffer.from('{"rank":1}\n{"rank":2}'),
-    Buffer.from('{"rank":0,"attempts":5,"error":"failed"}'),
-    Buffer.from('{"rank":0,"attempts":5,"error":{}}\nhi'),
-    Buffer.from('{"rank":0,"attempts":5,"error":"failed","player":"anna"}\nhi'),
+    Buffer.from('{"rank":0,"attempts":5,"prefix":"queue-","error":"failed"}'),
+    Buffer.from('{"rank":0,"attempts":5,"prefix":"queue-","error":{}}\nhi'),
+    Buffer.from('{"rank":0,"attempts":5,"prefix":"queue-","error":"failed","player":"anna"}\nhi'),
   ]) {
     assert.deepEqual(await unwrapPayload(bytes), { bytes, envelopes: [] });
   }
@@ -60,7 +60,9 @@ test("the readable text has no envelope, and includes the id and error of a dead
 });
 
 test("the failure of a dead letter includes its cause and stack", async () => {
-  const data = Buffer.from('{"rank":0,"attempts":5,"error":"failed","cause":"refused","stack":"at job"}\nhi');
+  const data = Buffer.from(
+    '{"rank":0,"attempts":5,"prefix":"queue-","error":"failed","cause":"refused","stack":"at job"}\nhi',
+  );
   const failure = (await unwrapPayload(data)).envelopes[0]?.failure;
   assert.deepEqual([failure?.cause, failure?.stack], ["refused", "at job"]);
 });

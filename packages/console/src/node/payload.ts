@@ -70,7 +70,7 @@ function parseFailure(header: string): Failure | undefined {
     const { rank, id, attempts, error, cause, stack, prefix, ...others } = JSON.parse(header);
     const hasTypes =
       [rank, attempts].every(Number.isInteger) &&
-      [id ?? "", prefix ?? "", error, cause ?? "", stack ?? ""].every((text) => typeof text === "string");
+      [id ?? "", prefix, error, cause ?? "", stack ?? ""].every((text) => typeof text === "string");
     if (!hasTypes || Object.keys(others).length > 0) return undefined;
     return { id, attempts, error, ...(cause && { cause }), ...(stack && { stack }) };
   } catch {

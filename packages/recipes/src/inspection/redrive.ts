@@ -45,10 +45,7 @@ export async function redriveDeadLetter(
   const header = parseDeadLetter(node.data)?.header;
   if (header === undefined) throw refusal("is not a valid dead letter; delete it");
   const names = ALL_ENTRY_NAMES.find(({ prefix }) => prefix(header) === header.prefix);
-  if (names === undefined) {
-    throw refusal("does not say which kind of queue it is from; call redrive on the queue in your program");
-  }
-  if (!(await fitsQueue(zk, layout, names, `${header.prefix}0000000000`))) {
+  if (names === undefined || !(await fitsQueue(zk, layout, names, `${header.prefix}0000000000`))) {
     throw refusal(`is not from the kind of queue at ${path}; delete it, or call redrive on the queue in your program`);
   }
   return new ForeignQueue(zk, layout, names).redrive(name, options).catch((error) => {

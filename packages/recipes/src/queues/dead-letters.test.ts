@@ -10,7 +10,7 @@ const NAME = "dead-0000000000";
 const OPTIONS = { codec: text, deadLetterPath: "/dead", maxAttempts: 1 };
 
 function forge(zk: ZooKeeper, fields: object): Promise<unknown> {
-  const header = `${JSON.stringify({ rank: 0, attempts: 1, error: "", ...fields })}\n`;
+  const header = `${JSON.stringify({ rank: 0, attempts: 1, error: "", prefix: "queue-", ...fields })}\n`;
   return zk.create(`/dead/${NAME}`, Buffer.concat([Buffer.from(header), wrap("value")]), { makeParents: true });
 }
 

@@ -64,7 +64,7 @@ export interface DeadLetterOptions extends WaitOptions {
 interface Header extends Pick<EntryLabel, "rank" | "id">, FailureDescription {
   readonly attempts: number;
   /** The start of the entry's name, which tells a tool the kind of queue. */
-  readonly prefix?: string | undefined;
+  readonly prefix: string;
 }
 
 interface StoredLetter {
@@ -153,7 +153,7 @@ export function parseDeadLetter(nodeData: Buffer | null): { header: Header; body
     typeof error === "string" &&
     error.length <= MAX_ERROR_LENGTH &&
     (id === undefined || isId(id)) &&
-    (prefix === undefined || typeof prefix === "string");
+    typeof prefix === "string";
   if (!isValid) return undefined;
   const header = { rank, id, attempts, error, ...limitDetails(cause, stack), prefix };
   return { header, body: data.subarray(headerEnd + 1) };
