@@ -9,7 +9,7 @@ import { migration } from "./migration.mjs";
 import { mixed } from "./mixed.mjs";
 import { partitionedLatch } from "./partitioned-latch.mjs";
 import { partitions } from "./partitions.mjs";
-import { rollingUpgrades, roundTrip } from "./upgrade.mjs";
+import { rollingUpgrade, roundTrip } from "./upgrade.mjs";
 import { writesInFlight } from "./writes-in-flight.mjs";
 
 /** @type {{title: string, isLong?: boolean, run: (options: object) => Promise<unknown>}[]} */
@@ -20,7 +20,7 @@ const scenarios = [
   ...writesInFlight,
   partitionedLatch,
   migration,
-  ...rollingUpgrades,
+  rollingUpgrade,
   roundTrip,
 ];
 

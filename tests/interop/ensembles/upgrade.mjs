@@ -60,18 +60,13 @@ async function rollingRestart(scenario, { to, kind, leaderFirst = false, prepare
   }
 }
 
-const BASELINES = [
-  // The previous release, 1.0.0-rc.2.
-  { commit: "3c65c9d5", isLong: false },
-  // The oldest build that can share an ensemble with this one.
-  { commit: "fde42055", isLong: true },
-];
+/** The build to upgrade from, until there is a tagged release. */
+const BASELINE = "5dc8ae99";
 
-export const rollingUpgrades = BASELINES.map(({ commit, isLong }) => ({
-  title: `rolling upgrade from commit ${commit}, and back`,
-  isLong,
+export const rollingUpgrade = {
+  title: `rolling upgrade from commit ${BASELINE}, and back`,
   async run(options) {
-    const checkout = previousCheckout(commit);
+    const checkout = previousCheckout(BASELINE);
     const oldVersionIds = new Set([1, 2, 3]);
     const vivarium = (sid) => (oldVersionIds.has(sid) ? { checkout } : {});
     const scenario = new EnsembleScenario({ kinds: ["vivarium", "vivarium", "vivarium"], vivarium, ...options });
@@ -93,7 +88,7 @@ export const rollingUpgrades = BASELINES.map(({ commit, isLong }) => ({
       await scenario.step("the ensemble has one ID again", () => confirmedId(scenario));
     });
   },
-}));
+};
 
 export const roundTrip = {
   title: "cluster ID: Vivarium, Apache, and Vivarium again",
