@@ -23,6 +23,7 @@ export const archiveSettings = {
     default: "86400000",
     doc: "Interval at which a new backup is started from the latest snapshot, if the server has written one since the last backup began. The default is one day. A restore reads one snapshot and the log that follows it.",
     whenToChange: "Lower it if a restore takes too long because it replays a day of writes.",
+    isExperimental: true,
   }),
   archiveKept: optional("archive.keep", {
     form: "property",

@@ -48,13 +48,6 @@ export const storageSettings = {
     doc: "Maximum delay before the watermark file records a write as durable. After a crash, corruption within this last interval cannot be distinguished from an interrupted write.",
     whenToChange: "Lower it if recovery must detect corruption in more recent writes, at the cost of more disk writes.",
   }),
-  truncatedLogRetainCount: withDefault("truncatedLogRetainCount", {
-    form: "property",
-    kind: integer({ min: 1 }),
-    default: "10",
-    doc: "Number of log tails truncated during recovery that are kept in dataLogDir/truncated-logs.",
-    whenToChange: "Raise it while you investigate repeated crashes, so that no truncated tail is deleted.",
-  }),
   fsyncWarningThresholdMs: withDefault("fsync.warningthresholdms", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),

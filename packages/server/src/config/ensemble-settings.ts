@@ -24,6 +24,7 @@ export const ensembleSettings = {
     default: "65536",
     doc: "Minimum rate at which a follower or observer must receive and store its sync. A sync that falls behind this rate by initLimit plus syncLimit is abandoned. 0 accepts any progress.",
     whenToChange: "Lower it on both servers if the log reports that a sync over a slow link was abandoned.",
+    isExperimental: true,
   }),
   syncThrottleLimitMs: withDefault("syncThrottleLimitMs", {
     form: "both",
@@ -31,6 +32,7 @@ export const ensembleSettings = {
     default: "120000",
     doc: "Total time for which a leader delays writes so that they fit into the queue of a syncing follower or observer. After that, it disconnects such a learner when its queue is full, for a period of ten times this limit. Voters and observers are counted separately, and a completed sync of a voter restarts the count for voters.",
     whenToChange: "Raise it if a member repeatedly fails to join because its sync takes longer under write load.",
+    isExperimental: true,
   }),
   connectToLearnerMasterLimit: optional("connectToLearnerMasterLimit", {
     form: "zoo.cfg",
@@ -90,6 +92,7 @@ export const ensembleSettings = {
     default: "10000",
     doc: "A leader refuses a learner whose accepted epoch is more than this above its own. A server ignores a candidate that is more than twice this ahead, but follows an established leader at any epoch.",
     whenToChange: "Raise it if you have deliberately raised a member's epoch by more than this.",
+    isExperimental: true,
   }),
   snapshotSizeFactor: withDefault("snapshotSizeFactor", {
     form: "property",
@@ -175,15 +178,9 @@ export const ensembleSettings = {
     form: "both",
     kind: integer({ min: 1 }),
     default: "3",
-    doc: "Maximum number of automatic repairs within repair.attemptWindowMs. Beyond it, a member with corrupt files refuses to start.",
+    doc: "Maximum number of automatic repairs within 24 hours. Beyond it, a member with corrupt files refuses to start.",
     whenToChange: "Lower it to 1 to take a member with a failing disk out of service sooner.",
-  }),
-  repairAttemptWindowMs: withDefault("repair.attemptWindowMs", {
-    form: "both",
-    kind: integer({ min: 1, unit: "ms" }),
-    default: "86400000",
-    doc: "How long an automatic repair counts towards repair.maxAttempts.",
-    whenToChange: "Raise it to stop a member whose disk damages files only every few days.",
+    isExperimental: true,
   }),
   cnxTimeoutMs: withDefault("cnxTimeout", {
     form: "property",

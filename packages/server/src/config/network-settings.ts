@@ -187,14 +187,6 @@ export const requestSettings = {
       "Raise it if the leader pauses writes for lagging members, few clients are connected, and `bufferMemoryLimit` cannot grow.",
     isExperimental: true,
   }),
-  authMaxPacketBytes: withDefault("auth.maxPacketBytes", {
-    form: "property",
-    kind: integer({ min: 1024, unit: "bytes" }),
-    default: "131072",
-    doc: "Maximum size of an `auth` packet. A larger packet fails with AUTHFAILED before it is parsed.",
-    whenToChange:
-      "Lower it to the size of your largest credential if untrusted clients can reach the port. Raise it if an authentication plug-in needs larger packets.",
-  }),
   authBytesPerSecond: withDefault("auth.bytesPerSecond", {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),

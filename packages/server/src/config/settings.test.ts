@@ -164,7 +164,6 @@ const vivariumOnly = [
   "memoryLimit",
   "bufferMemoryLimit",
   "replicationMemoryLimit",
-  "auth.maxPacketBytes",
   "auth.bytesPerSecond",
   "reusePort",
   ...["folder", "interval", "renewal", "keep", "keyFile"].map((part) => `archive.${part}`),
@@ -197,12 +196,10 @@ const vivariumOnly = [
     (part) => `token.${part}`,
   ),
   "digest.onMismatch",
-  "digest.compareIntervalMs",
-  "digest.compareTimeoutMs",
   "joinExistingCluster",
-  ...["automatic", "maxAttempts", "attemptWindowMs"].map((part) => `repair.${part}`),
+  "repair.automatic",
+  "repair.maxAttempts",
   "watermarkInterval",
-  "truncatedLogRetainCount",
   "session.secretFile",
   "session.generateSecret",
   "session.passwords",
@@ -240,6 +237,12 @@ for (const [name, mark] of [
   ["otlp.traces", "experimental)"],
   ["otlp.sampleRate", "experimental)"],
   ["snapLogRatio", "experimental)"],
+  ["announceMultiRead", "experimental)"],
+  ["maxEpochJump", "experimental)"],
+  ["syncMinBytesPerSecond", "experimental)"],
+  ["syncThrottleLimitMs", "experimental)"],
+  ["repair.maxAttempts", "experimental)"],
+  ["archive.renewal", "experimental)"],
   ["extensionsEnabled", "Keeper's operations are experimental"],
   ["failureDetector.connections", "parameters are experimental"],
   ["failureDetector.sessions", "parameters are experimental"],
@@ -251,6 +254,14 @@ for (const [name, mark] of [
     assert.ok(referenceRows.find((row) => row.startsWith(`| \`${name}\``))?.includes(mark));
   });
 }
+
+test("the settings that docs/reference/versioning.md lists as experimental are marked so", () => {
+  const page = readFileSync(new URL("../../../../docs/reference/versioning.md", import.meta.url), "utf8");
+  const tableRows = page.split("\n").filter((line) => line.startsWith("|"));
+  const listed = allSettings.filter(({ name }) => tableRows.some((row) => row.includes(`\`${name}\``)));
+  assert.ok(listed.some(({ name }) => name === "announceMultiRead"));
+  for (const { name, isExperimental } of listed) assert.ok(isExperimental, name);
+});
 
 test("the 20 most useful settings exist, and are supported and stable", () => {
   assert.equal(new Set(mostUsefulSettings.map(([name]) => name)).size, 20);

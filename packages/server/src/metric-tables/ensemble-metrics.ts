@@ -55,14 +55,9 @@ export const ensembleMetrics: readonly MetricDefinition[] = [
       return ensemble && Number(ensemble.repair.state === "repairing");
     },
   ),
-  gauge(
-    "repair_attempts",
-    "repairs",
-    "Automatic repairs of this member within `repair.attemptWindowMs`.",
-    ({ ensemble }) => {
-      return ensemble?.repair.recentAttempts;
-    },
-  ),
+  gauge("repair_attempts", "repairs", "Automatic repairs of this member in the last 24 hours.", ({ ensemble }) => {
+    return ensemble?.repair.recentAttempts;
+  }),
   gauge("join_in_progress", "", "1 while this member is joining an existing cluster, otherwise 0.", ({ ensemble }) => {
     return ensemble && Number(ensemble.repair.state === "joining");
   }),

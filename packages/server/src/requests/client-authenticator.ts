@@ -28,6 +28,9 @@ export interface ClientAuthenticatorOptions {
   warn(message: string, fields: Record<string, unknown>): void;
 }
 
+/** Bounds the work that one packet of an unauthenticated client causes. It is twice the size of the largest token. */
+const MAX_AUTH_PACKET_BYTES = 128 * 1024;
+
 const TOO_MANY_IDENTITIES = `a connection may have at most ${MAX_IDENTITIES} identities, of ${MAX_IDENTITIES_BYTES} bytes in total`;
 
 interface AuthRequest {
@@ -97,10 +100,9 @@ export class ClientAuthenticator {
 
   auth(connection: ClientConnection, xid: number, reader: BorrowedReader): void {
     const sizeBytes = reader.remaining;
-    const { authMaxPacketBytes } = this.#options.config;
-    if (sizeBytes > authMaxPacketBytes) {
+    if (sizeBytes > MAX_AUTH_PACKET_BYTES) {
       connection.sendBuffer.reply({ xid, zxid: 0, err: ErrorCode.AUTHFAILED });
-      const reason = `the packet has ${sizeBytes} bytes, but auth.maxPacketBytes is ${authMaxPacketBytes}`;
+      const reason = `the packet has ${sizeBytes} bytes, but the limit is ${MAX_AUTH_PACKET_BYTES}`;
       return this.#failAuthentication(connection, "refused an auth packet that is too large", reason);
     }
     const { scheme, auth } = AuthPacket.read(reader);

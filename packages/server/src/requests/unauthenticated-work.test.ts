@@ -5,7 +5,7 @@ import { OpCode } from "@vivarium/core/protocol";
 import { auth, exists, raw } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
-test("an auth packet above auth.maxPacketBytes is refused", async () => {
+test("an auth packet above 128 KiB is refused", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   assert.equal(await client.outcome(auth("digest", `user:${"p".repeat(1_000_000)}`)), "AUTHFAILED");

@@ -80,7 +80,6 @@ export function storageConfig(config: ServerConfig): StorageConfig {
     forceSync: config.forceSync,
     fsyncWarningThresholdMs: config.fsyncWarningThresholdMs,
     watermarkIntervalMs: config.watermarkIntervalMs,
-    truncatedLogRetainCount: config.truncatedLogRetainCount,
     flushDelayMs: config.flushDelayMs,
     maxBatchSize: config.maxBatchSize,
     snapshotCompression: config.snapshotCompression,

@@ -79,9 +79,7 @@ export interface CheckOptions<State> {
   index?: LogIndex;
 }
 
-export interface RecoveryOptions<State>
-  extends CheckOptions<State>,
-    Pick<StorageConfig, "forceSync" | "truncatedLogRetainCount"> {
+export interface RecoveryOptions<State> extends CheckOptions<State>, Pick<StorageConfig, "forceSync"> {
   /** Awaited once the files have been accepted, before any of them is changed. */
   beforeChange?(recovered: Recovered<State>): Promise<void>;
 }
@@ -144,7 +142,7 @@ export async function checkDataDirectory<State>(options: CheckOptions<State>): P
 export async function recover<State>(
   options: RecoveryOptions<State>,
 ): Promise<{ recovered: Recovered<State>; watermark: Watermark }> {
-  const { disk, directories, truncatedLogRetainCount: retainCount, onWarning } = options;
+  const { disk, directories, onWarning } = options;
   const mayBeEmpty = await hasInitializeFile(options);
   const inspection = await inspect(options, mayBeEmpty);
   const { recovered, snapshotPath, scan, tails, corrupt } = inspection;
@@ -156,7 +154,7 @@ export async function recover<State>(
   }
   if (snapshotPath !== null && mayBeEmpty) await removeInitializeFile(disk, directories);
   for (const tail of tails.toReversed()) {
-    await truncateTail(tail, { disk, dataLogDir: directories.dataLogDir, retainCount, onWarning });
+    await truncateTail(tail, { disk, dataLogDir: directories.dataLogDir, onWarning });
   }
   // Remove files without records. They would mislead readers, which locate a transaction by file name.
   const empty = scan.files.filter((file) => file.goodBytes === LOG_HEADER_BYTES);

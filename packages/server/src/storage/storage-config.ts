@@ -29,8 +29,6 @@ export interface StorageConfig {
   purgeIntervalHours: number;
   /** The maximum delay before a flushed transaction is recorded as durable in the `vivarium.watermark` file. */
   watermarkIntervalMs: number;
-  /** How many copies of truncated log tails are kept. */
-  truncatedLogRetainCount: number;
 }
 
 export const defaultStorageConfig: Readonly<StorageConfig> = {
@@ -52,5 +50,4 @@ export const defaultStorageConfig: Readonly<StorageConfig> = {
   snapRetainCount: 3,
   purgeIntervalHours: 0,
   watermarkIntervalMs: 1000,
-  truncatedLogRetainCount: 10,
 };

@@ -13,12 +13,11 @@ import { LOG_HEADER_BYTES } from "./txn-log-format.ts";
 /** A directory in dataLogDir. Its files are named `<sequence number>.<log file>.from-<offset>`. */
 const TRUNCATED_LOGS_DIRECTORY = "truncated-logs";
 const COPY_NAME = /^(\d+)\.log\./;
+const RETAINED_COPIES = 10;
 
 export interface TruncateTailOptions {
   readonly disk: Disk;
   readonly dataLogDir: string;
-  /** How many copies are kept; older ones are deleted. */
-  readonly retainCount: number;
   onWarning(message: string): void;
 }
 
@@ -58,7 +57,7 @@ async function shorten(disk: Disk, path: string, sizeBytes: number): Promise<voi
  * zeros.
  */
 async function saveCopy({ path, offset }: TornTail, options: TruncateTailOptions): Promise<string | null> {
-  const { disk, dataLogDir, retainCount } = options;
+  const { disk, dataLogDir } = options;
   return withFile(disk.open(path, "read"), async (source) => {
     const sizeBytes = await lengthWithoutPadding(fileChunks(source, offset));
     if (sizeBytes === 0) return null;
@@ -72,7 +71,7 @@ async function saveCopy({ path, offset }: TornTail, options: TruncateTailOptions
       await target.write(logHeader(), 0);
       await copyDurably(source, target, { from: offset, to: LOG_HEADER_BYTES, sizeBytes });
     });
-    for (const name of older.slice(retainCount - 1)) await disk.unlink(join(directory, name));
+    for (const name of older.slice(RETAINED_COPIES - 1)) await disk.unlink(join(directory, name));
     await disk.syncDirectory(directory);
     return copy;
   });

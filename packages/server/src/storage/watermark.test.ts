@@ -107,14 +107,15 @@ for (const [name, change] of [
   });
 }
 
-test("only the newest copies of truncated tails are kept", async () => {
+test("only the ten newest copies of truncated tails are kept", async () => {
   const env = await stoppedServerWithLog();
-  for (let round = 0; round < 4; round++) {
+  for (let round = 0; round < 12; round++) {
     changeFile(env, "log.1", (content) => Uint8Array.of(...content, 1, 2, 3));
-    await env.settle((await startServer(env, { truncatedLogRetainCount: 2 })).storage.close());
+    await env.settle((await startServer(env)).storage.close());
   }
   const names = await env.settle(env.disk.readDirectory("/data/truncated-logs"));
-  assert.deepEqual(names.sort(), [`3.log.1.from-${endOf(30)}`, `4.log.1.from-${endOf(30)}`]);
+  const newest = Array.from({ length: 10 }, (_, i) => `${i + 3}.log.1.from-${endOf(30)}`);
+  assert.deepEqual(names.sort(), newest.sort());
 });
 
 test("recovery from a power failure never needs an operator, even without forceSync", async () => {

@@ -317,20 +317,20 @@ describe("a damaged member refuses to start and changes no file", () => {
     await ensemble.end();
   });
 
-  test("after repair.maxAttempts repairs, until the window has passed or the operator has intervened", async () => {
-    const ensemble = await ensembleWithData({
-      settings: { "repair.maxAttempts": 2, "repair.attemptWindowMs": 20_000 },
-    });
+  test("after repair.maxAttempts repairs, until a day has passed or the operator has intervened", async () => {
+    const ensemble = await ensembleWithData({ settings: { "repair.maxAttempts": 2 } });
     const member = ensemble.member(1);
     const exhaustAttempts = async () => {
       while (member.peer.status().ensemble?.repair.recentAttempts !== 2) {
         await restartDamaged(member);
         await ensemble.waitUntilServing();
       }
-      await assert.rejects(restartDamaged(member), /2 in the last 20000 ms, repair\.maxAttempts=2/);
+      await assert.rejects(restartDamaged(member), /2 in the last 24 hours, repair\.maxAttempts=2/);
     };
     await exhaustAttempts();
-    await ensemble.run(20_000);
+    ensemble.clock.jumpWall(23 * 3_600_000);
+    await assert.rejects(member.start(), /limit of automatic repairs/);
+    ensemble.clock.jumpWall(2 * 3_600_000);
     await member.start();
     await ensemble.waitUntilServing();
     await exhaustAttempts();

@@ -61,6 +61,9 @@ interface PendingRepair extends Pick<RepairState, "reason" | "epochsLost"> {
   readonly lastZxid: Zxid;
 }
 
+/** How long an automatic repair counts towards `repair.maxAttempts`. */
+const ATTEMPT_WINDOW_HOURS = 24;
+
 const NO_TRUSTED_DATA: LoadedData = { lastProcessedZxid: -1, needsSnapshot: false };
 
 /** How often a member that finds no leader to copy from logs a reminder for the operator. */
@@ -421,7 +424,7 @@ export class MemberRepair {
    */
   async #refusal(): Promise<string | null> {
     const { config, environment, membership, database } = this.#options;
-    const { autoRepair, repairMaxAttempts, repairAttemptWindowMs } = config;
+    const { autoRepair, repairMaxAttempts } = config;
     const filesUnchangedNote = "No file was changed; keep them, because they may hold the only copy of some writes.";
     const manualRepairHint = "If a quorum of the other members is healthy, run `vivarium repair` on this one.";
     if (!canPeersRepair(membership)) {
@@ -436,13 +439,12 @@ export class MemberRepair {
       return `Automatic repair is off (repair.automatic=false). ${filesUnchangedNote} ${manualRepairHint}`;
     const attempts = this.#recentAttempts;
     if (attempts < repairMaxAttempts) return null;
-    return `The limit of automatic repairs is reached (${attempts} in the last ${repairAttemptWindowMs} ms, repair.maxAttempts=${repairMaxAttempts}), so the disk may be failing. ${filesUnchangedNote} Check or replace the disk. ${manualRepairHint}`;
+    return `The limit of automatic repairs is reached (${attempts} in the last ${ATTEMPT_WINDOW_HOURS} hours, repair.maxAttempts=${repairMaxAttempts}), so the disk may be failing. ${filesUnchangedNote} Check or replace the disk. ${manualRepairHint}`;
   }
 
   /** The number of automatic repairs within the attempt window and since the operator last intervened. */
   get #recentAttempts(): number {
-    const { config, environment } = this.#options;
-    const sinceMs = environment.clock.wallMs() - config.repairAttemptWindowMs;
+    const sinceMs = this.#options.environment.clock.wallMs() - ATTEMPT_WINDOW_HOURS * 3_600_000;
     const automatic = this.#quarantines.slice(this.#quarantines.findLastIndex(({ kind }) => kind !== "damage") + 1);
     return automatic.filter(({ wallMs }) => wallMs >= sinceMs).length;
   }
