@@ -84,7 +84,7 @@ export const QuorumPacketType = {
   HANDOVER: 102,
   /**
    * Sent to a learner after UPTODATE if both ends have announced `Capability.fastFailover`. zxid: -1. data: a boolean that
-   * says whether the short timeout applies. An older learner sends it too, without data.
+   * says whether the short timeout applies.
    */
   HEARTBEAT: 104,
   /**

@@ -312,8 +312,7 @@ export class LearnerLinks {
 
   #handlePacket(learner: LearnerLink, packet: BorrowedPacket): void {
     const synced = learner.phase >= LinkPhase.synced;
-    // An older learner sends heartbeats, even if nothing reaches it. They must not extend syncLimit.
-    if (packet.type !== QuorumPacketType.HEARTBEAT) this.#resetTimeout(learner);
+    this.#resetTimeout(learner);
     switch (packet.type) {
       case QuorumPacketType.FOLLOWERINFO:
       case QuorumPacketType.OBSERVERINFO:
@@ -335,9 +334,6 @@ export class LearnerLinks {
       case QuorumPacketType.REVALIDATE:
         if (synced) return this.#revalidate(learner, packet);
         break;
-      case QuorumPacketType.HEARTBEAT:
-        if (learner.phase !== LinkPhase.active || !hasCapability(learner.extension, Capability.fastFailover)) break;
-        return;
       case QuorumPacketType.DRAIN:
         if (learner.phase !== LinkPhase.active || !hasCapability(learner.extension, Capability.heldConnections)) break;
         learner.isDrained = true;

@@ -3,7 +3,6 @@
  * clients sooner than without the setting. See docs/internals/fast-failover.md. The server with the highest ID leads first.
  */
 import assert from "node:assert/strict";
-import { QuorumPacketType } from "@vivarium/core/protocol";
 import { ping, type RawClient } from "@vivarium/test-support";
 import type { Edit } from "@vivarium/test-support/mutants";
 import type { ServerNode } from "../ensemble/server-node.ts";
@@ -105,14 +104,6 @@ const ANNOUNCED_MULTIS: readonly Edit[] = [
   { file: LONG_STEPS, from: "config.sslQuorum || config.portUnification", to: "true" },
 ];
 
-/** Learners of an earlier version do. */
-const LEARNERS_SEND_HEARTBEATS: Edit = {
-  file: LEARNER_FAILOVER,
-  from: "this.#heartbeats++;",
-  to: `this.#heartbeats++;
-    this.#options.stream.send({ type: ${QuorumPacketType.HEARTBEAT}, zxid: -1, data: null, authinfo: null });`,
-};
-
 const ADDED_TIMEOUT = {
   file: "ensemble/leader/serving-leader.ts",
   from: "failover === null ? 0 : settings.timeouts.syncTimeoutMs",
@@ -188,31 +179,6 @@ export const scenarios: readonly Scenario[] = [
           },
           { file: LONG_STEPS, from: "? syncTimeoutMs :", to: "? 2 * syncTimeoutMs :" },
         ],
-        fails: ANSWERS_TOO_LONG,
-      },
-    ],
-  },
-  {
-    about: [],
-    title: "nothing reaches the followers, whose heartbeats still reach the leader",
-    setupEdits: [LEARNERS_SEND_HEARTBEATS],
-    async run() {
-      // The followers cannot leave early, so the leader has only its own syncLimit to go by.
-      const { cluster, holder, leader } = await open(3, SLOW_OBSERVER);
-      const { followers, sim } = cluster;
-      const startMs = sim.loop.nowMs;
-      for (const follower of followers) cluster.partitionOneWay(leader, follower);
-      await holder.pingFor(SYNC_LIMIT_MS - TICK_MS);
-      // The leader must not see them close their connections either.
-      cluster.isolate(leader);
-      await holder.assertAnsweredFor(UNTIL_SYNC_LIMIT, startMs);
-    },
-    mutants: [
-      {
-        bug: "a heartbeat restarts the leader's syncLimit",
-        file: "zab/learner-links.ts",
-        from: "packet.type !== QuorumPacketType.HEARTBEAT",
-        to: "true",
         fails: ANSWERS_TOO_LONG,
       },
     ],
