@@ -83,7 +83,7 @@ function defineMemberCommand(root: LazyCommand): void {
     "list",
     "Show each member's role, state, lag and latency",
     "--server zk1:2181",
-    "0 all members are serving, 1 a member is not serving",
+    "0 all members are serving, 1 a member is not serving or was not found",
   );
   define("add", "Add a server that was started with joinExistingCluster=true", "'4=zk4:2888:3888;2181' --when-ready")
     .argument("<server>", "Server line as in zoo.cfg: 'ID=host:quorumPort:electionPort;clientPort'")

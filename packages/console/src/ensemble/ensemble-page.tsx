@@ -5,7 +5,7 @@ import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
-import { capacityWarnings } from "../overview/problems.ts";
+import { capacityWarnings, toneOfServer } from "../overview/problems.ts";
 import { changesBetween } from "./changes.ts";
 import { History, type Measure, type MetricsSample } from "./history.ts";
 import { JoinDialog, LeaveDialog, TransferLeadershipDialog } from "./member-dialogs.tsx";
@@ -144,7 +144,7 @@ interface ServerCardProps {
 
 /** Shows the state of one server. */
 function ServerCard({ server, metrics, version }: ServerCardProps) {
-  const { id, role, state, isServing, client, zxid, epoch, lag, responseTimeMs, lastContactMs, problem } = server;
+  const { id, role, state, client, zxid, epoch, lag, responseTimeMs, lastContactMs, problem } = server;
   const name = id === null ? (client ?? "Server") : `Server ${id}`;
   const rows: [string, string | null][] = [
     ["Client address", id === null ? null : (client ?? "unknown")],
@@ -162,9 +162,7 @@ function ServerCard({ server, metrics, version }: ServerCardProps) {
       <header>
         <h2>{name}</h2>
         <span class="spacer" />
-        <span class={`tag ${isServing ? (state === "follower" || state === "observer" ? "" : "primary") : "danger"}`}>
-          {state}
-        </span>
+        <span class={`tag ${toneOfServer(server)}`}>{state}</span>
       </header>
       {problem !== null && <p class="problem">{problem}</p>}
       {metrics?.["zk_digest_alarm"] === 1 && (

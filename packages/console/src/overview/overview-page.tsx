@@ -9,7 +9,7 @@ import { BasePathField, IncompleteSearch } from "../recipes/base-path.tsx";
 import { linkTo, linkToNode } from "../router.ts";
 import { FirstSteps } from "./first-steps.tsx";
 import { foldLocks } from "./lock-rows.ts";
-import { applicationProblems, ensembleProblems, nameOfServer, type Problem } from "./problems.ts";
+import { applicationProblems, ensembleProblems, nameOfServer, type Problem, toneOfServer } from "./problems.ts";
 
 type Found = Responses["overview"];
 
@@ -75,6 +75,7 @@ function Problems({ problems }: { readonly problems: readonly Problem[] }) {
 
 function Servers({ servers }: Pick<Responses["ensemble"], "servers">) {
   const servingCount = servers.filter(({ isServing }) => isServing).length;
+  const unknownCount = servers.filter(({ state }) => state === "unknown").length;
   return (
     <section class="panel servers-summary" aria-label="Ensemble">
       <h2>
@@ -82,13 +83,13 @@ function Servers({ servers }: Pick<Responses["ensemble"], "servers">) {
       </h2>
       <span class="muted">
         {servingCount} of {formatCount(servers.length, "server")} serving
+        {unknownCount > 0 && `, ${unknownCount} unknown`}
       </span>
       <span class="spacer" />
       {servers.map((server) => {
-        const { id, client, state, isServing } = server;
-        const tone = !isServing ? "danger" : /^(leader|standalone)$/.test(state) && "primary";
+        const { id, client, state } = server;
         return (
-          <span key={client ?? id} class={`tag ${tone || ""}`}>
+          <span key={client ?? id} class={`tag ${toneOfServer(server)}`}>
             {nameOfServer(server)}: {state}
           </span>
         );

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ensembleProblems } from "./problems.ts";
+import { ensembleProblems, toneOfServer } from "./problems.ts";
 
 const full = (limit: string, loadBytes = 3) => ({
   [`zk_${limit}_client_load_bytes`]: loadBytes,
@@ -20,5 +20,16 @@ for (const { about, all, serving = all.length, expected } of [
     const metrics = all.map((values, i) => ({ id: i + 1, client: `zk${i}:2181`, metrics: values }));
     const problems = ensembleProblems({ servers, problems: [] }, { servers: metrics });
     assert.match(problems.map(({ text }) => text).join(), expected ?? /^$/);
+  });
+}
+
+for (const [state, isServing, tone] of [
+  ["leader", true, "primary"],
+  ["follower", true, ""],
+  ["unknown", false, ""],
+  ["no answer", false, "danger"],
+] as const) {
+  test(`a server in the state "${state}" has the tone "${tone}"`, () => {
+    assert.equal(toneOfServer({ state, isServing }), tone);
   });
 }

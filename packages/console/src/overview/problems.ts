@@ -12,6 +12,12 @@ type Member = Pick<Responses["ensemble"]["servers"][number], "id" | "client">;
 
 export const nameOfServer = ({ id, client }: Member): string => (id === null ? (client ?? "Server") : `Server ${id}`);
 
+/** Returns the style of a server's tag. A server whose state is unknown was not queried, and may be healthy. */
+export function toneOfServer({ state, isServing }: { readonly state: string; readonly isServing: boolean }): string {
+  if (state === "leader" || state === "standalone") return "primary";
+  return isServing || state === "unknown" ? "" : "danger";
+}
+
 interface Ensemble {
   readonly servers: readonly (Member & { readonly isServing: boolean })[];
   readonly problems: readonly string[];

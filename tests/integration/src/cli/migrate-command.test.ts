@@ -18,14 +18,16 @@ test("a server is migrated if all checks pass, and rolled back on failure", {
   timeout: 180_000,
   skip: process.platform === "win32",
 }, async (t) => {
-  // The last server was started by the command and outlives it, so kill it here.
-  let lock = "";
+  // The servers that the command has started outlive it, so kill them here.
+  const locks: string[] = [];
   t.after(async () => {
-    const pid = /\d+/.exec(await readFile(lock, "utf8").catch(() => ""))?.[0];
-    if (pid !== undefined) process.kill(Number(pid), "SIGKILL");
+    for (const lock of locks) {
+      const pid = /\d+/.exec(await readFile(lock, "utf8").catch(() => ""))?.[0];
+      if (pid !== undefined) process.kill(Number(pid), "SIGKILL");
+    }
   });
   const servers = await ProcessEnsemble.forTest(t, [1, 2, 3]);
-  lock = join(servers.member(1).dataDir, LOCK_FILE);
+  locks.push(join(servers.member(1).dataDir, LOCK_FILE));
   const all = { 1: "participant", 2: "participant", 3: "participant" };
   for (const id of [1, 2, 3]) servers.configure(id, all);
   await Promise.all([1, 2, 3].map((id) => servers.start(id).waitForRole()));
@@ -71,6 +73,11 @@ test("a server is migrated if all checks pass, and rolled back on failure", {
   const otherHost = await vivarium("migrate", servers.member(3).configFile, "--check", ...tls);
   assert.equal(otherHost.code, 1);
   assert.match(otherHost.err, /The certificate of server 3 .* is not for 127\.0\.0\.1/);
+
+  const last = await vivarium("migrate", servers.member(3).configFile, "--apache", "true", "--ignore", "members");
+  assert.equal(last.code, 0, last.err);
+  locks.push(join(servers.member(3).dataDir, LOCK_FILE));
+  assert.match(last.out, /No other member runs Apache ZooKeeper\.\n.*set fastFailover=true on every/);
 });
 
 test("invalid arguments exit with code 2 and an explanation", async () => {

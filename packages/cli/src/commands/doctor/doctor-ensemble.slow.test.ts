@@ -51,7 +51,7 @@ class FastClock extends NodeClock {
   }
 }
 
-async function createServerStarter(t: TestContext) {
+async function createServerStarter(t: TestContext, lines = serverLines) {
   const folder = createTempDirectory();
   return async (
     id: number,
@@ -62,10 +62,7 @@ async function createServerStarter(t: TestContext) {
     await mkdir(dataDir, { recursive: true });
     await writeFile(join(dataDir, "myid"), String(id));
     const file = join(dataDir, "zoo.cfg");
-    await writeFile(
-      file,
-      [`dataDir=${escapeBackslashes(dataDir)}`, SETTINGS + extraSettings, ...serverLines].join("\n"),
-    );
+    await writeFile(file, [`dataDir=${escapeBackslashes(dataDir)}`, SETTINGS + extraSettings, ...lines].join("\n"));
     const server = await startServer({
       config: (await loadConfig({ file })).config,
       logger: silentLogger,
@@ -238,6 +235,39 @@ test(
     assert.match(String(difference?.cause), /^The data of server 3 .* from that of server [12] .* and server [12] /);
   },
 );
+
+for (const { layout, hostOf, portOf, ofStopped } of [
+  { layout: "on one host", hostOf: () => 1, portOf: (id: number) => 2180 + id, ofStopped: [] },
+  { layout: "with different ports", hostOf: (id: number) => id, portOf: (id: number) => 2180 + id, ofStopped: [] },
+  { layout: "with the same port", hostOf: (id: number) => id, portOf: () => 2181, ofStopped: ["not-serving"] },
+]) {
+  test(`members ${layout}, whose lines have no client port, are reported only if they are down`, onLinux, async (t) => {
+    const ids = [1, 2, 3];
+    const addressOf = (id: number) => `${network}.${hostOf(id)}:${portOf(id)}`;
+    const lines = ids.map((id) => `server.${id}=${network}.${hostOf(id)}:288${id}:388${id}`);
+    const start = await createServerStarter(t, lines);
+    const startMember = (id: number) =>
+      start(id, `syncLimit=10\nforceSync=no\nclientPortAddress=${network}.${hostOf(id)}\nclientPort=${portOf(id)}\n`);
+    // A server that starts after the election is a follower.
+    await Promise.all([2, 3].map(startMember));
+    await (await connect(addressOf(3))).close();
+    const follower = await startMember(1);
+    for (const id of ids) await (await connect(addressOf(id))).close();
+
+    const all = ids.map(addressOf).join();
+    assert.equal((await examine(all)).code, 0);
+    for (const id of ids) {
+      const diagnosis = await examine(addressOf(id));
+      assert.doesNotMatch(JSON.stringify(diagnosis), /not.serving/);
+      const unlocated = diagnosis.unchecked?.filter((reason) => reason.includes("line has no client port")) ?? [];
+      assert.deepEqual([diagnosis.code, unlocated.length], portOf(1) === portOf(2) ? [0, 0] : [5, 2]);
+    }
+
+    await follower.stop();
+    assert.deepEqual(kindsOf(await examine(all)), ["not-serving"]);
+    assert.deepEqual(kindsOf(await examine(addressOf(3))), ofStopped);
+  });
+}
 
 test("doctor and member list report a stalled disk, whether or not the member still serves", onLinux, async (t) => {
   const start = await createServerStarter(t);

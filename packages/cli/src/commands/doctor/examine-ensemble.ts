@@ -1,6 +1,7 @@
 import {
   AuthFailedError,
   type ClientOptions,
+  type EnsembleMember,
   NoAuthError,
   RequestError,
   type ServerView,
@@ -52,7 +53,8 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     const tlsOf = ({ id }: ServerView) =>
       config?.members.some((member) => member.id === id && member.client !== undefined) ? undefined : identity.tls;
     if (config === undefined && views.every(({ state }) => state === "no answer")) return diagnoseUnreachable(views);
-    const members = await Promise.all(views.map((view) => queryServer(view, { timeoutMs, tls: tlsOf(view) })));
+    const queried = await Promise.all(views.map((view) => queryServer(view, { timeoutMs, tls: tlsOf(view) })));
+    const members = await withoutAssumedPorts(queried, config?.members ?? [], options);
     const { nonMembers, unidentified } = await queryNonMembers(members, options);
     const servers = [...members, ...nonMembers];
     const findings = serverChecks.flatMap((check) => check(servers));
@@ -101,6 +103,30 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
   }
 }
 
+/**
+ * Marks the members as unknown that did not answer at an assumed client port, because they may serve at another one. A
+ * voter still counts as down if every follower that the leader reports has been found.
+ */
+function withoutAssumedPorts(
+  servers: readonly ServerInfo[],
+  members: readonly EnsembleMember[],
+  { hosts, timeoutMs }: ExamineOptions,
+): Promise<ServerInfo[]> {
+  const listed = parseConnectString(hosts).hosts.map(formatHostAndPort);
+  const isAssumed = ({ id, client }: ServerView) =>
+    !listed.includes(client ?? "") && members.some((member) => member.id === id && member.client === undefined);
+  const syncedFollowers = servers.find(({ view }) => view.state === "leader")?.metrics.get("synced_followers");
+  const foundFollowers = servers.filter(({ view }) => view.state === "follower").length;
+  const areAllFound = syncedFollowers !== undefined && syncedFollowers <= foundFollowers;
+  return Promise.all(
+    servers.map((server) => {
+      const { view } = server;
+      if (view.state !== "no answer" || !isAssumed(view) || (areAllFound && view.role === "participant")) return server;
+      return queryServer({ ...view, state: "unknown", client: null }, { timeoutMs });
+    }),
+  );
+}
+
 const REFUSED_SESSION =
   "The server refused this client, so the membership and the tree were not read. Pass valid credentials, such as --user and --password-file.";
 
@@ -128,7 +154,7 @@ function diagnoseMissingAddresses(members: readonly ServerInfo[]): Diagnosis {
   return couldNotCheck(
     ...unqueried.map(
       ({ view }) =>
-        `The server.${view.id} line has no client port, so that member was not queried. List every member in the connection string.`,
+        `The server.${view.id} line has no client port, so that member was not found, and may be running or down. List every member in the connection string.`,
     ),
   );
 }

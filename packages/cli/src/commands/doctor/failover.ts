@@ -5,17 +5,19 @@ import type { Diagnosis, Finding } from "./finding.ts";
 import type { ServerInfo } from "./query-servers.ts";
 
 /** Fewer voters cannot replace their leader. */
-const MIN_VOTERS = 3;
+export const MIN_FAILOVER_VOTERS = 3;
 
 export function failoverAdvisories(config: ServerConfig, file: string): Finding[] {
   const voters = config.membership.members.filter(({ role }) => role === Role.participant);
-  if (config.fastFailover || voters.length < MIN_VOTERS) return [];
+  if (config.fastFailover || voters.length < MIN_FAILOVER_VOTERS) return [];
   return [slowFailoverFinding(`${file} does not set fastFailover=true.`)];
 }
 
 export function examineLiveFailover(servers: readonly Pick<ServerInfo, "name" | "metrics">[]): Diagnosis {
   const slow = servers
-    .filter(({ metrics }) => metrics.get("fast_failover") === 0 && (metrics.get("quorum_size") ?? 0) >= MIN_VOTERS)
+    .filter(
+      ({ metrics }) => metrics.get("fast_failover") === 0 && (metrics.get("quorum_size") ?? 0) >= MIN_FAILOVER_VOTERS,
+    )
     .map(({ name }) => name);
   const advisories = slow.length === 0 ? [] : [slowFailoverFinding(`fast_failover is 0 on ${slow.join(", ")}.`)];
   return { findings: [], notes: [], advisories };

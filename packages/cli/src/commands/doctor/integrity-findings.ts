@@ -12,6 +12,8 @@ import type { ServerInfo } from "./query-servers.ts";
  */
 export function digestAlarms(servers: readonly ServerInfo[], comparison: Comparison): Diagnosis {
   const unchecked = servers.flatMap(({ name, view, metrics }) => {
+    // `checkEnsemble` reports a member whose client port is unknown.
+    if (view.client === null) return [];
     if (!view.isServing) return [`The data of ${name} was not checked, because it is not serving.`];
     if (metrics.size > 0) return [];
     return [
@@ -20,7 +22,7 @@ export function digestAlarms(servers: readonly ServerInfo[], comparison: Compari
   });
   // Apache ZooKeeper also counts harmless mismatches that occur while it replays transactions over a fuzzy snapshot
   // from its leader.
-  const hasPeers = servers.filter(({ view }) => view.isServing).length > 1;
+  const hasPeers = servers.filter(({ view }) => view.isServing || view.client === null).length > 1;
   const apache = servers.filter(({ view }) => hasPeers && view.version?.includes("vivarium") === false);
   const notes = apache
     .filter(({ metrics }) => (metrics.get("digest_mismatches_count") ?? 0) > 0)

@@ -41,7 +41,7 @@ export async function hasCaughtUp({ id, poll, withinMs, onProgress }: CatchUpOpt
       onProgress(
         isServing && lag !== null && lag !== undefined
           ? `Server ${id} is ${lag} transactions behind.`
-          : `Server ${id} is not serving yet: ${server?.problem ?? server?.state ?? "it is not a member"}.`,
+          : `Server ${id} ${server?.state === "unknown" ? "cannot be queried" : "is not serving yet"}: ${server?.problem ?? server?.state ?? "it is not a member"}.`,
       );
     }
     await wait(POLL_INTERVAL_MS);

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import type { ClientOptions, ServerView } from "@vivarium/client";
+import type { ClientOptions } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { formatProblem, isServerProperty, parseProperties, type ServerConfig } from "@vivarium/server/internal/config";
 import { DataDirectories } from "@vivarium/server/internal/storage";
@@ -18,6 +18,7 @@ import { blockersFromIgnoredLines, blockersFromRecordSize } from "./apache-prope
 import { checkCapacity } from "./check-capacity.ts";
 import { type Owner, ownerToRunAs, rootOwnedFiles } from "./data-owner.ts";
 import { blockersFromCommand, lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
+import { implementationOf, remainingSteps } from "./remaining-steps.ts";
 import { runCommand } from "./run-command.ts";
 import { commandService, installedApacheVersion, type Service, ServiceError, spawnedService } from "./service.ts";
 import { type Blocker, blockersOf, type Survey, survey } from "./survey.ts";
@@ -198,7 +199,13 @@ async function migrate(
   );
   if (variables.size > 0)
     terminal.print(`Every later start needs ${[...variables].join(" and ")} as set in this shell.\n`);
-  terminal.print(`${nextSteps(before, old, next, services)}\n`);
+  const summary = [
+    `Server ${self.id} now runs ${next}. It has caught up, and its data matches the leader's.`,
+    `From now on, start it with: ${services.to.command}`,
+    ...bootAdvice(old, services),
+    ...remainingSteps(before, { isBack, hasFastFailover: config.fastFailover }),
+  ];
+  terminal.print(`${summary.join("\n")}\n`);
   return ExitCode.ok;
 }
 
@@ -324,9 +331,6 @@ function bootAdvice(old: string, { from, to }: Services): string[] {
   ];
 }
 
-const implementationOf = ({ version }: ServerView) =>
-  releaseOf(version) === "vivarium" ? "Vivarium" : "Apache ZooKeeper";
-
 const LOCALE_NOTE =
   "Note: Apache ZooKeeper ran without a UTF-8 locale, so it computes other digests for non-ASCII znode names. That does not harm the data, and Vivarium accepts those digests. While the ensemble is mixed, the members report different digests, and Apache members log digest mismatches under a Vivarium leader. See docs/operations/migrate.md#non-ascii-znode-names.";
 
@@ -335,27 +339,13 @@ function describe({ self, others }: Survey, data: VerifiedData): string {
   const statusText =
     version === null ? `is not serving (${state})` : `runs ${implementationOf(self)} ${version} (${state})`;
   const serving = others.filter(({ isServing }) => isServing).length;
+  const unknown = others.filter(({ client }) => client === null).length;
+  const unknownText = unknown === 0 ? "" : `, and ${unknown} could not be queried`;
   return [
     `Server ${id} at ${client} ${statusText}.`,
     `Data: ${data.znodes} znodes up to 0x${zxidHex(data.zxid)}${data.differsAt === null ? ", all matching the leader's digests" : ""}.`,
     ...(data.hasOtherLocale ? [LOCALE_NOTE] : []),
-    ...(others.length === 0 ? [] : [`${serving} of ${others.length} other members are serving.`]),
-  ].join("\n");
-}
-
-function nextSteps({ self, others }: Survey, old: string, next: string, { from, to }: Services): string {
-  // The leader is migrated last, so that leadership changes only once.
-  const remaining = others
-    .filter((server) => server.version !== null && implementationOf(server) === old)
-    .sort((a, b) => Number(a.state === "leader") - Number(b.state === "leader"))
-    .map(({ id, client, state }) => `${id} at ${client}${state === "leader" ? " (the leader)" : ""}`);
-  return [
-    `Server ${self.id} now runs ${next}. It has caught up, and its data matches the leader's.`,
-    `From now on, start it with: ${to.command}`,
-    ...bootAdvice(old, { from, to }),
-    remaining.length === 0
-      ? `No other member runs ${old}.`
-      : `Next, run the same command on server ${remaining.join("; then server ")}.`,
+    ...(others.length === 0 ? [] : [`${serving} of ${others.length} other members are serving${unknownText}.`]),
   ].join("\n");
 }
 

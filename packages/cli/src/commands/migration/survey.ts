@@ -75,8 +75,10 @@ export async function survey({ config, warnings, identity, timeoutMs }: SurveyOp
   const views = await viewMembers(members, queryOptions);
   const self = views.find(({ id }) => id === localMember.id) as ServerView;
   const others = views.filter((server) => server !== self);
+  const isPortAssumed = (view: ServerView) => members.some(({ id, client }) => id === view.id && client === undefined);
   blockers.push(
-    ...[self, ...others.filter(({ client }) => client !== null)].flatMap(blockersFromMember),
+    ...blockersFromMember(self, false),
+    ...others.flatMap((other) => (other.client === null ? [] : blockersFromMember(other, isPortAssumed(other)))),
     ...blockersFromUnknownPorts(others, secureHosts !== undefined),
     ...blockersFromQuorum(membership, self, others),
   );
@@ -125,7 +127,7 @@ async function membersOf(
 }
 
 /** Checks that a member is serving, and that it is no Apache ZooKeeper older than 3.9. */
-function blockersFromMember({ id, state, isServing, problem, version }: ServerView): Blocker[] {
+function blockersFromMember({ id, state, isServing, problem, version }: ServerView, isPortAssumed: boolean): Blocker[] {
   const unsafe = versionProblem(version);
   if (unsafe !== undefined && (isServing || version !== null)) {
     const remedy = "Upgrade every member to 3.9 or later first, or migrate offline; see docs/operations/migrate.md.";
@@ -133,7 +135,9 @@ function blockersFromMember({ id, state, isServing, problem, version }: ServerVi
   }
   if (isServing) return problem === null ? [] : [{ check: "members", message: `Server ${id}: ${problem}.` }];
   const unchecked = unsafe === undefined ? "" : " Its version, which must be 3.9 or later, could not be read.";
-  return [{ check: "members", message: `Server ${id} is not serving: ${problem ?? state}.${unchecked}` }];
+  const status =
+    isPortAssumed && state === "no answer" ? "is down, or has another client port than this server" : "is not serving";
+  return [{ check: "members", message: `Server ${id} ${status}: ${problem ?? state}.${unchecked}` }];
 }
 
 /**
