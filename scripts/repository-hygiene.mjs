@@ -79,13 +79,6 @@ const rules = [
     badExample: ["ARCHITECTURE.md", "<<<<<<< HEAD"],
   },
   {
-    // The spell check (cspell.config.yaml) rejects single words, but cannot match phrases.
-    message: "a paraphrase: write synced, active, in flight, rotate, invalid or backpressure; cite a public source",
-    files: code,
-    find: lines(/\b(in step(?!\.\w)|in force|under way|put aside|makes no sense|back-pressure|fact sheet)\b/i),
-    badExample: ["packages/server/src/tree/a.ts", "// while a write is under way"],
-  },
-  {
     message: "an absolute path on a developer's machine",
     files: text,
     find: lines(/(^|[\s"'`(=])\/(work|root|home|Users)\//),

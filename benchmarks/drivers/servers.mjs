@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import process from "node:process";
 import { root } from "../../scripts/setup.mjs";
 import {
+  allRows,
   buildZkload,
   suites as builtInSuites,
   columnNames,
@@ -13,11 +14,9 @@ import {
   describeRuns,
   drawPlot,
   failoverSuites,
-  goalRows,
   headlineSection,
   incidentTable,
   originWithCaveats,
-  otherRows,
   pairedSetups,
   parseRuns,
   plots,
@@ -60,8 +59,8 @@ export async function benchServers(values) {
   const isComparison = runs.some(({ names }) => names.baseline !== undefined && !names.baseline.startsWith("Apache "));
   if (isComparison && runs.length > 1)
     exitWithUsageError("the results of --compare cannot be combined with other runs.");
-  const tables = isComparison ? [comparison(runs[0])] : sideBySide(runs);
-  const parts = [...tables, incidentTable(runs, failoverSuites), describeRuns(runs), remarks(runs)];
+  const results = isComparison ? comparison(runs[0]) : sideBySide(runs);
+  const parts = [results, incidentTable(runs, failoverSuites), describeRuns(runs), remarks(runs)];
   console.log(`\n${parts.filter(Boolean).join("\n\n")}`);
   if (!values["write-docs"]) return;
   if (isComparison)
@@ -217,13 +216,6 @@ class Display {
 const machine = () =>
   `${cpus().length} × ${cpus()[0]?.model.trim()}, ${Math.round(totalmem() / 2 ** 30)} GB, Node.js ${process.versions.node}`;
 
-function goalsTable(runs) {
-  const goals = rowsOfRuns(runs, goalRows);
-  if (goals.length === 0) return "";
-  const reached = goals.filter(({ isReached }) => isReached).length;
-  return `${table(goals, columnNames(runs), { goals: true })}\n\n${reached} of ${goals.length} goals are reached.`;
-}
-
 const isIncident = (key) => key.startsWith("failover.");
 
 /** Formats the rows that the incident table does not show. Returns "" if there are none. */
@@ -232,11 +224,10 @@ function otherTable(rows, names) {
   return others.length === 0 ? "" : table(others, names);
 }
 
-/** Formats the results that have a goal, followed by all others. */
-const sideBySide = (runs) => [goalsTable(runs), otherTable(rowsOfRuns(runs, otherRows), columnNames(runs))];
+const sideBySide = (runs) => otherTable(rowsOfRuns(runs, allRows), columnNames(runs));
 
 const comparison = (results) =>
-  otherTable(otherRows(results, { except: [] }), { candidate: results.commit, baseline: results.names.baseline });
+  otherTable(allRows(results), { candidate: results.commit, baseline: results.names.baseline });
 
 /** Lists the caveats. One that several suites share appears once. */
 const remarks = (runs) =>
@@ -263,7 +254,7 @@ function etcdTable(rows) {
 function writeDocs(runs) {
   mkdirSync(join(docs, "bench"), { recursive: true });
   // The CPU times of the longest turns are diagnostics, which only latest.json has.
-  const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !key.startsWith("turn."));
+  const others = rowsOfRuns(runs, allRows).filter(({ key }) => !key.startsWith("turn."));
   const isEtcd = (row) => row.peer?.role === "etcd";
   const isCapacity = ({ key }) => key.startsWith("capacity.") || key.startsWith("crowd.");
   const incidents = incidentTable(runs, failoverSuites) || "The published runs do not include the incidents.";
@@ -277,7 +268,6 @@ function writeDocs(runs) {
   writeSections(join(root, "benchmarks", "results.md"), {
     runs: runsWithCaveats(runs),
     projection: projectionTable(runs),
-    goals: goalsTable(runs),
     incidents,
     capacity:
       otherTable(others.filter(isCapacity), columnNames(runs)) || "The published runs do not include these suites.",

@@ -12,7 +12,7 @@ export { stallReader } from "./stall-reader.ts";
 export { type Suite, scales } from "./suite.ts";
 export { failoverSuites } from "./suites/failover.ts";
 export { suites } from "./suites/index.ts";
-export { goalRows, otherRows } from "./summary.ts";
+export { allRows } from "./summary.ts";
 export { table } from "./table.ts";
 export type { Role, RunningEnsemble, RunningServer, Target } from "./target.ts";
 export { buildZkload } from "./zkload.ts";

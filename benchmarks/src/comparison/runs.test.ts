@@ -5,7 +5,7 @@ import { headlineSection, projectionTable, readmeSection } from "./headline.ts";
 import { type Results, ResultsCollector, resultsText } from "./results.ts";
 import { combineRuns, describeRuns, parseRuns, rowsOfRuns, runsText } from "./runs.ts";
 import { scales } from "./suite.ts";
-import { goalRows, otherRows } from "./summary.ts";
+import { allRows } from "./summary.ts";
 import type { Role } from "./target.ts";
 import { cellsOf } from "./testing/results.ts";
 
@@ -101,7 +101,7 @@ test("a run is dropped when a later one replaces its suites and its plots", () =
 
 test("a ratio never compares values from different runs", () => {
   const runs = combineRuns([older, runOf("new", ["speed", "candidate", "reads", 900])]);
-  const rows = rowsOfRuns(runs, (results) => [...goalRows(results), ...otherRows(results)]);
+  const rows = rowsOfRuns(runs, allRows);
   assert.deepEqual(
     rows.filter(({ key }) => key === "reads").map(({ run, ratio }) => [run, ratio]),
     [["B", undefined]],
@@ -116,10 +116,11 @@ test("a metric has one row for each target with which it is compared", () => {
     ["speed", "baseline", "reads", 100],
     ["speed", "etcd", "reads", 300],
   );
-  const ratios = [goalRows(results), otherRows(results)].map((rows) =>
-    rows.map(({ peer, ratio }) => [peer?.role, ratio?.median]),
-  );
-  assert.deepEqual(ratios, [[["baseline", 6]], [["etcd", 2]]]);
+  const ratios = allRows(results).map(({ peer, ratio }) => [peer?.role, ratio?.median]);
+  assert.deepEqual(ratios, [
+    ["baseline", 6],
+    ["etcd", 2],
+  ]);
 });
 
 test("the projection divides the cores by the CPU time per read, and takes the slowest stage", () => {

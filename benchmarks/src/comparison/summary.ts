@@ -1,11 +1,10 @@
 import type { Unit } from "../../../packages/cli/dist/load-generator/index.js";
-import { type Goal, goals } from "./goals.ts";
 import type { Results } from "./results.ts";
 import { type SummaryStats, summarize } from "./spread.ts";
 import type { Role } from "./target.ts";
 import { STALL, TURN } from "./with-server.ts";
 
-/** One row of a results table: a metric with its median and range, its ratio to a reference value, and its goal. */
+/** One row of a results table: a metric with its median and range, and its ratio to a reference value. */
 export interface Row {
   readonly key: string;
   readonly title: string;
@@ -18,8 +17,6 @@ export interface Row {
   readonly peer?: { readonly role?: Role; readonly name?: string; readonly spread: SummaryStats };
   /** The candidate's median divided by the reference's median, and the range of that ratio over the rounds. */
   readonly ratio?: SummaryStats;
-  readonly goal?: string;
-  readonly isReached?: boolean;
   /** The letter of the run that measured the row, if the table combines several runs. */
   readonly run?: string;
 }
@@ -50,12 +47,6 @@ function ratioOf(candidate: Map<number, number>, baseline: Map<number, number>):
   return { median, min, max };
 }
 
-const goalText = ({ atLeast, atMost }: Goal): string =>
-  atLeast === undefined ? `at most ${atMost}×` : `at least ${atLeast}×`;
-
-const meetsGoal = ({ atLeast = Number.NEGATIVE_INFINITY, atMost = Number.POSITIVE_INFINITY }: Goal, value: number) =>
-  value >= atLeast && value <= atMost;
-
 /** Returns the row of a metric without a reference value, or undefined if the candidate has no such metric. */
 export function plainRow(results: Results, key: string): Row | undefined {
   const info = results.metrics[key];
@@ -74,25 +65,14 @@ export function comparedRow(results: Results, key: string, role: Role): Row | un
   return { ...row, peer, ratio: ratioOf(byRound(results, "candidate", key), peerValues) };
 }
 
-/** Returns a row for each goal whose metric was measured on both the candidate and the peer. */
-export function goalRows(results: Results): Row[] {
-  return goals.flatMap((goal) => {
-    const row = comparedRow(results, goal.key, goal.peer);
-    if (row?.ratio === undefined) return [];
-    return { ...row, goal: goalText(goal), isReached: meetsGoal(goal, row.ratio.median) };
-  });
-}
-
 /**
- * Returns the rows that are not among `except`, in the order of measurement. A metric has a row for each other target
- * that measured it, or a single row if only the candidate did.
+ * Returns all rows, in the order of measurement. A metric has a row for each other target that measured it, or a single
+ * row if only the candidate did.
  */
-export function otherRows(results: Results, { except = goalRows(results) } = {}): Row[] {
+export function allRows(results: Results): Row[] {
   const peerRoles = (Object.keys(results.names) as Role[]).filter((role) => role !== "candidate");
   return Object.keys(results.metrics).flatMap((key) => {
-    const shown = except.filter((row) => row.key === key);
     const compared = peerRoles.flatMap((role) => comparedRow(results, key, role) ?? []);
-    if (compared.length > 0) return compared.filter(({ peer }) => !shown.some((row) => row.peer?.role === peer?.role));
-    return plainRow(results, key) ?? [];
+    return compared.length > 0 ? compared : (plainRow(results, key) ?? []);
   });
 }

@@ -19,7 +19,6 @@ function peerCell({ peer }: Row): string {
 
 /** The cell is empty if the reference value was 0 in any round, which is usual for a count of failures. */
 const ratioCell = ({ ratio, peer }: Row) => (ratio === undefined || peer?.spread.min === 0 ? "" : cell(ratio, "×"));
-const reachedCell = ({ isReached }: Row) => (isReached === undefined ? "" : isReached ? "yes" : "**no**");
 
 /** Formats cells as a Markdown table with aligned columns. */
 export function markdownTable(head: readonly string[], body: readonly (readonly string[])[]): string {
@@ -29,27 +28,17 @@ export function markdownTable(head: readonly string[], body: readonly (readonly 
   return [line(head), line(widths.map((width) => "-".repeat(width))), ...body.map(line)].join("\n");
 }
 
-/**
- * Formats rows as a table. The `goals` option adds the columns "goal" and "reached". Rows from several runs add the
- * column "run".
- */
-export function table(
-  rows: readonly Row[],
-  names: { candidate: string; baseline: string },
-  { goals = false } = {},
-): string {
-  const head = [
-    "median (min–max)",
-    "unit",
-    names.candidate,
-    names.baseline,
-    "ratio",
-    ...(goals ? ["goal", "reached"] : []),
-    ...(rows.some(({ run }) => run !== undefined) ? ["run"] : []),
-  ];
-  const body = rows.map((row) => {
-    const cells = [row.title, row.unit, cell(row.candidate), peerCell(row), ratioCell(row)];
-    return [...cells, ...(goals ? [row.goal ?? "", reachedCell(row)] : []), row.run ?? ""];
-  });
+/** Formats rows as a table. Rows from several runs add the column "run". */
+export function table(rows: readonly Row[], names: { candidate: string; baseline: string }): string {
+  const head = ["median (min–max)", "unit", names.candidate, names.baseline, "ratio"];
+  if (rows.some(({ run }) => run !== undefined)) head.push("run");
+  const body = rows.map((row) => [
+    row.title,
+    row.unit,
+    cell(row.candidate),
+    peerCell(row),
+    ratioCell(row),
+    row.run ?? "",
+  ]);
   return markdownTable(head, body);
 }

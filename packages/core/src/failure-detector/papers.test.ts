@@ -1,7 +1,7 @@
 /**
  * Checks each detector against the results in its paper, on similar traces. docs/operations/failure-detection.md lists the papers.
- * The claims come from quotations and abstracts. Chen's theorem 5 and its network are from memory, Bertier's β and φ are the defaults
- * of other implementations, and the histogram's claim is derived from its definition.
+ * The claims come from quotations and abstracts. Bertier's β and φ are the defaults of other implementations. Chen's mistake
+ * rate and the histogram's claim are derived from the detectors' definitions.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -25,26 +25,28 @@ function assertNear(actual: number, expected: number, tolerance: number): void {
 
 const LOSS = 0.01;
 const DELAY_MS = 20;
-const onChenNetwork = evaluateOn((uniform) => () => (uniform() < LOSS ? LOST : exponential(uniform, DELAY_MS)), 1000);
+const onLossyNetwork = evaluateOn((uniform) => () => (uniform() < LOSS ? LOST : exponential(uniform, DELAY_MS)), 1000);
 const onLan = evaluateOn((uniform) => () => 30 + 5 * normal(uniform), 100);
 const onWan = evaluateOn((uniform) => () => (uniform() < 0.004 ? LOST : 140 + 8 * normal(uniform)), 100);
 
 for (const shiftMs of [40, 80, 500, 1020]) {
-  test(`Chen, δ = ${shiftMs} ms: the mistake rate matches theorem 5, and a crash is detected after δ + η`, () => {
+  test(`Chen, δ = ${shiftMs} ms: the mistake rate is p_S per heartbeat, and a crash is detected after δ + η`, () => {
     const probabilityNotArrived = (afterMs: number) => LOSS + (1 - LOSS) * Math.exp(-Math.max(0, afterMs) / DELAY_MS);
+    // Heartbeat i is due δ after it was sent. A mistake begins then if heartbeat i - 1 has arrived, and no later one has.
+    // Their ages are δ + η, δ and δ - η; as δ < 2η, no other has been sent. Delays and losses are independent.
     const expected =
       (1 - probabilityNotArrived(shiftMs + 1000)) *
       probabilityNotArrived(shiftMs) *
       probabilityNotArrived(shiftMs - 1000);
-    const { mistakes, detectionMs } = onChenNetwork({ kind: "chen", window: 32, marginMs: shiftMs - DELAY_MS });
+    const { mistakes, detectionMs } = onLossyNetwork({ kind: "chen", window: 32, marginMs: shiftMs - DELAY_MS });
     assertNear(mistakes, expected, 0.12);
     assertNear(detectionMs, shiftMs + 1000, 0.001);
   });
 }
 
 test("a fixed timeout adds the longest delay to its detection time, and makes more mistakes than Chen's with the same margin", () => {
-  const fixed = onChenNetwork({ kind: "fixed", marginMs: 40 });
-  const chen = onChenNetwork({ kind: "chen", window: 32, marginMs: 40 });
+  const fixed = onLossyNetwork({ kind: "fixed", marginMs: 40 });
+  const chen = onLossyNetwork({ kind: "chen", window: 32, marginMs: 40 });
   // The difference of two exponential delays has a Laplace distribution.
   assertNear(fixed.mistakes, LOSS + Math.exp(-40 / DELAY_MS) / 2, 0.05);
   assert.ok(fixed.mistakes > 1.2 * chen.mistakes);
@@ -75,7 +77,7 @@ test("Bertier's detector notices a crash sooner than Chen's with a safe margin, 
 });
 
 test("with non-normal delays, the histogram keeps its configured mistake rate and phi does not", () => {
-  assertNear(onChenNetwork({ kind: "histogram", quantile: 0.9, window: 1000 }).mistakes, 0.1, 0.05);
-  assertNear(onChenNetwork({ kind: "histogram", quantile: 1, window: 999 }).mistakes, 0.001, 0.2);
-  assert.ok(onChenNetwork({ kind: "phi", threshold: 3, window: 999 }).mistakes > 0.009);
+  assertNear(onLossyNetwork({ kind: "histogram", quantile: 0.9, window: 1000 }).mistakes, 0.1, 0.05);
+  assertNear(onLossyNetwork({ kind: "histogram", quantile: 1, window: 999 }).mistakes, 0.001, 0.2);
+  assert.ok(onLossyNetwork({ kind: "phi", threshold: 3, window: 999 }).mistakes > 0.009);
 });
