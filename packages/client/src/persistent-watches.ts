@@ -83,7 +83,7 @@ function syncIfAhead(core: ClientCore, fullPath: string, since: number, options:
 
 /**
  * Records whether the node exists right after addWatch, so that the check for missed events on a server without watch
- * replay can detect the node's deletion.
+ * watch replay can detect the node's deletion.
  */
 function recordInitialExistence(core: ClientCore, watch: PersistentWatch): void {
   const request = new Request(operations.exists, watch.fullPath, 0);

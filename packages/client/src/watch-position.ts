@@ -23,7 +23,7 @@ export class EventProgress {
 
   /**
    * Whether another server can continue from `zxid`. A read-only server may have applied transactions that were never
-   * committed, and an event without a zxid cannot be recognized in a replay.
+   * committed, and an event without a zxid cannot be recognized in a watch replay.
    */
   get isReliable(): boolean {
     return !this.#isReadOnly && !this.#hasEventWithoutZxid;
@@ -60,7 +60,7 @@ export class WatchPosition {
   /** The events received for `#partialZxid`, as pairs of type and path. The transaction may have more. */
   readonly #partial: string[] = [];
   #partialZxid: Zxid = 0;
-  /** How much of `#partial` the current replay has passed. */
+  /** How much of `#partial` the current watch replay has passed. */
   #replayedLength = 0;
 
   /** @param since the `since` option of `addWatch` */
@@ -83,7 +83,7 @@ export class WatchPosition {
     return this.#startsInPast;
   }
 
-  /** Whether a replay from `zxid` would deliver exactly the missed events. */
+  /** Whether a watch replay from `zxid` would deliver exactly the missed events. */
   get isReplayable(): boolean {
     return !this.isFromOldSession && this.#progress?.isReliable !== false;
   }
@@ -114,12 +114,12 @@ export class WatchPosition {
     this.#partial.push(type, path);
   }
 
-  beginReplay(): void {
+  beginWatchReplay(): void {
     this.#replayedLength = 0;
   }
 
   /**
-   * Classifies a replayed event. A replay starts with the first event of a transaction, so it repeats those that arrived
+   * Classifies a replayed event. A watch replay starts with the first event of a transaction, so it repeats those that arrived
    * before the connection ended. It is a "mismatch" if it has other events in their place, as after a change of identity.
    */
   replayed(type: NodeEvent["type"], path: string, zxid: Zxid): "new" | "repeat" | "mismatch" {

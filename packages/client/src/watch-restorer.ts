@@ -3,7 +3,7 @@ import { ErrorCode, errorName, Feature, type Stat, type Zxid } from "@vivarium/c
 import type { Features } from "./extensions/features.ts";
 import { InternalRequest } from "./extensions/internal-request.ts";
 import type { OpeningStep } from "./extensions/negotiation.ts";
-import { type ReplayLimits, replayEvents, skipMissedEvents } from "./extensions/watch-replay.ts";
+import { replayEvents, skipMissedEvents, type WatchReplayLimits } from "./extensions/watch-replay.ts";
 import { operations } from "./operations.ts";
 import type { RequestQueue } from "./request-queue.ts";
 import { splitWatchLists, writeSetWatches } from "./set-watches.ts";
@@ -14,7 +14,7 @@ import type { PersistentWatcher, WatchRegistry } from "./watch-registry.ts";
 export interface WatchRestorerOptions {
   readonly watches: WatchRegistry;
   readonly queue: RequestQueue;
-  readonly settings: ReplayLimits & { readonly extensions: boolean };
+  readonly settings: WatchReplayLimits & { readonly extensions: boolean };
   /** The features of the current connection, or undefined if they are unknown. */
   features(): Features | undefined;
 }
@@ -56,9 +56,9 @@ export class WatchRestorer implements OpeningStep {
 
     const watchers = watches.persistentWatchers();
     if (!resumed) for (const { position } of watchers) position.isFromOldSession = true;
-    const mayReplay = resumed && settings.extensions;
-    this.#awaitingFeatures = mayReplay ? watchers : [];
-    this.#awaitingSetWatches = mayReplay ? [] : this.#checkStats(watchers);
+    const mayReplayWatches = resumed && settings.extensions;
+    this.#awaitingFeatures = mayReplayWatches ? watchers : [];
+    this.#awaitingSetWatches = mayReplayWatches ? [] : this.#checkStats(watchers);
   }
 
   connectionLost(): void {

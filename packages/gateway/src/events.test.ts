@@ -76,7 +76,7 @@ test("a client that reconnects with Last-Event-ID gets each missed event once", 
   await resumedEvents.return();
 });
 
-test("without replay, resuming from an old zxid yields a gap, unless the node's Stat shows no change", async (t) => {
+test("without watch replay, resuming from an old zxid yields a gap, unless the node's Stat shows no change", async (t) => {
   const fixture = await startGateway(t, {}, { settings: { extensionsEnabled: false } });
   await put(fixture, "/a", "0");
   const { next } = (await (await fixture.send("GET", "/v1/events/a?wait=0")).json()) as { next: string };

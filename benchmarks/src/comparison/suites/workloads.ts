@@ -3,8 +3,8 @@ import {
   GetEventsRequest,
   GetEventsResponse,
   OpCode,
-  ReplayStatus,
   SetWatches2,
+  WatchReplayStatus,
 } from "@vivarium/core/protocol";
 import {
   type BenchmarkResult,
@@ -127,7 +127,7 @@ async function restoreAndReplay(session: LoadSession, paths: string[]): Promise<
     session.call(ExtendedOp.getEvents, (writer) => GetEventsRequest.write(writer, replay)),
   ]);
   const { status, events } = GetEventsResponse.read(reply);
-  if (status !== ReplayStatus.done || events.length !== paths.length)
+  if (status !== WatchReplayStatus.done || events.length !== paths.length)
     throw new Error(`expected a complete replay of ${paths.length} events, got status ${status} with ${events.length}`);
 }
 

@@ -6,10 +6,10 @@ import {
   EventType,
   GetEventsRequest,
   GetEventsResponse,
-  ReplayStatus,
   SetWatches,
   SpecialXid,
   Stat,
+  WatchReplayStatus,
 } from "@vivarium/core/protocol";
 import { AbortError, RequestTimeoutError, type Watch, type WatchListener } from "../index.ts";
 import { type HarnessOptions, startHarness } from "../testing/harness.ts";
@@ -22,7 +22,7 @@ type Change = string;
 interface Page {
   readonly events?: readonly Change[];
   /** Default: done. "more" continues at `nextZxid`, or else in the transaction of the last event. */
-  readonly status?: keyof typeof ReplayStatus;
+  readonly status?: keyof typeof WatchReplayStatus;
   readonly nextZxid?: number;
   /** Notifications that precede the reply. */
   readonly live?: readonly Change[];
@@ -55,8 +55,9 @@ async function setup(options: HarnessOptions = {}) {
     if (typeof answer === "number") return connection.reply(xid, answer);
     notify(connection, answer.live ?? []);
     const events = (answer.events ?? []).map(parse);
-    const status = ReplayStatus[answer.status ?? "done"];
-    const nextZxid = answer.nextZxid ?? (status === ReplayStatus.done ? server.zxid + 1 : (events.at(-1)?.zxid ?? 0));
+    const status = WatchReplayStatus[answer.status ?? "done"];
+    const nextZxid =
+      answer.nextZxid ?? (status === WatchReplayStatus.done ? server.zxid + 1 : (events.at(-1)?.zxid ?? 0));
     connection.reply(xid, 0, (writer) => GetEventsResponse.write(writer, { status, nextZxid, nextChange: 7, events }));
   });
   const seen: string[] = [];
@@ -214,7 +215,7 @@ test("a replay that cannot keep up with the writes ends with a gap", async () =>
   const t = await setup();
   await t.settle(t.zk.addWatch("/a", { listener: t.listener }));
   t.server.on("getEvents", ({ xid }, connection) => {
-    const page = { status: ReplayStatus.more, nextZxid: ++t.server.zxid, nextChange: 0, events: [] };
+    const page = { status: WatchReplayStatus.more, nextZxid: ++t.server.zxid, nextChange: 0, events: [] };
     connection.reply(xid, 0, (writer) => GetEventsResponse.write(writer, page));
   });
   await t.reconnectAt(20);
@@ -260,7 +261,7 @@ const withoutReplay: { name: string; stat: Partial<Stat> | null; seen: string[] 
   { name: "is missing", stat: null, seen: ["/a@null", "gap@10 reconnected"] },
 ];
 for (const { name, stat, seen } of withoutReplay) {
-  test(`on a server without replay, only an unchanged node spares its watch a gap: the node ${name}`, async () => {
+  test(`on a server without watch replay, only an unchanged node spares its watch a gap: the node ${name}`, async () => {
     const t = await setup();
     await t.settle(t.zk.addWatch("/a", { listener: t.listener }));
     t.server.features = undefined;
@@ -327,7 +328,7 @@ const starts: { name: string; since: number; features?: string[]; answers?: Answ
   },
   { name: "beyond the history gives a gap", since: 4, answers: [{ status: "gap" }], seen: ["gap@4 unavailable"] },
   { name: "in the future gives a gap", since: 11, seen: ["gap@11 unavailable"] },
-  { name: "gives a gap on a server without replay", since: 4, features: [], seen: ["gap@4 unavailable"] },
+  { name: "gives a gap on a server without watch replay", since: 4, features: [], seen: ["gap@4 unavailable"] },
   { name: "needs no replay if it is the server's last zxid", since: 10, features: [], seen: [] },
 ];
 for (const { name, since, features = ["watch-replay"], answers = [], seen } of starts) {

@@ -15,7 +15,7 @@ import {
   GetEventsRequest,
   GetEventsResponse,
   type ReplayedEvent,
-  ReplayStatus,
+  WatchReplayStatus,
   type Zxid,
 } from "@vivarium/core/protocol";
 import { operations } from "../operations.ts";
@@ -32,7 +32,7 @@ const EMPTY_REQUEST_BYTES = 32;
 const MAX_INT = 0x7fffffff;
 
 /**
- * Limits the pages spent on events that happen during the replay: a fixed number, and a few more for each page of older
+ * Limits the pages spent on events that happen during the watch replay: a fixed number, and a few more for each page of older
  * events. A client that reads more slowly than the server writes would otherwise never finish.
  */
 const SPARE_PAGES = { initial: 64, perOlderPage: 4 } as const;
@@ -52,14 +52,14 @@ const getEvents: Operation = {
   decode: (reader) => GetEventsResponse.read(reader),
 };
 
-export interface ReplayLimits {
+export interface WatchReplayLimits {
   readonly maxRequestBytes: number;
   readonly maxReplyBytes: number;
 }
 
-interface ReplayConnection {
+interface WatchReplayConnection {
   readonly queue: RequestQueue;
-  readonly limits: ReplayLimits;
+  readonly limits: WatchReplayLimits;
   readonly progress: EventProgress;
 }
 
@@ -77,7 +77,7 @@ export function skipMissedEvents(watcher: PersistentWatcher, progress: EventProg
  */
 export function replayEvents(
   watchers: readonly PersistentWatcher[],
-  connection: ReplayConnection,
+  connection: WatchReplayConnection,
   done: () => void,
 ): void {
   const { progress, limits } = connection;
@@ -112,16 +112,16 @@ export function replayEvents(
 class Replay {
   pathBytes = 0;
   readonly #sinceZxid: Zxid;
-  readonly #connection: ReplayConnection;
+  readonly #connection: WatchReplayConnection;
   readonly #watchers: PersistentWatcher[] = [];
   /** The same watchers, to match replayed events as notifications are matched. */
   readonly #registry = new WatchRegistry();
-  /** The server's zxid when the replay began. */
+  /** The server's zxid when the watch replay began. */
   #startZxid: Zxid = 0;
   #sparePages: number = SPARE_PAGES.initial;
   #done: () => void = () => undefined;
 
-  constructor(sinceZxid: Zxid, connection: ReplayConnection) {
+  constructor(sinceZxid: Zxid, connection: WatchReplayConnection) {
     this.#sinceZxid = sinceZxid;
     this.#connection = connection;
   }
@@ -131,7 +131,7 @@ class Replay {
   }
 
   add(watcher: PersistentWatcher, pathBytes: number): void {
-    watcher.position.beginReplay();
+    watcher.position.beginWatchReplay();
     this.#watchers.push(watcher);
     this.#registry.addPersistent(watcher);
     this.pathBytes += pathBytes;
@@ -168,7 +168,7 @@ class Replay {
     for (const { position } of this.#watchers) if (!position.isLive) position.replayedThrough(nextZxid - 1);
     this.#sparePages += nextZxid <= this.#startZxid ? SPARE_PAGES.perOlderPage : -1;
     const isWanted = this.#watchers.some(({ closed, position }) => !closed && !position.isLive);
-    if (status === ReplayStatus.more && this.#sparePages > 0 && isWanted) this.#requestPage(nextZxid, nextChange);
+    if (status === WatchReplayStatus.more && this.#sparePages > 0 && isWanted) this.#requestPage(nextZxid, nextChange);
     else this.#finish();
   }
 

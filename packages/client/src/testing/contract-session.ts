@@ -257,8 +257,8 @@ export const sessionCases: ContractCase[] = [
         await client.sync();
         const listener = (event: AnyEvent): void => void events.push(formatEvent(event));
         await client.addWatch("/a", { recursive: true, since: stat.czxid, listener });
-        const hasReplay = (await client.features()).includes("watch-replay");
-        assert.deepEqual(events, hasReplay ? ["created /a/b", "dataChanged /a/b", "deleted /a/b"] : ["gap /a"]);
+        const hasWatchReplay = (await client.features()).includes("watch-replay");
+        assert.deepEqual(events, hasWatchReplay ? ["created /a/b", "dataChanged /a/b", "deleted /a/b"] : ["gap /a"]);
       }
     },
   },

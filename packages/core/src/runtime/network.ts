@@ -100,6 +100,7 @@ export interface Connection {
   write(bytes: Uint8Array): boolean;
   /** Suspends `onData` until `resume`, which applies backpressure to the peer. */
   pause(): void;
+  /** Unpauses the connection. The name is that of Node.js streams, and is unrelated to resuming a session. */
   resume(): void;
   /**
    * Enables TCP keep-alive, whose first probe is sent after `idleMs` without traffic. Only Node.js connections support

@@ -31,7 +31,7 @@ export class PacedConnection extends ConnectionWrapper {
         return bytes.length;
       },
       readEnd: () => this.onEnd(),
-      resumeSource: () => {
+      unpauseSource: () => {
         this.#isFull = false;
         if (reader.isReady) connection.resume();
       },

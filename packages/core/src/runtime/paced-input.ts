@@ -17,7 +17,7 @@ export interface InputReader {
   /** Called after the last part, if the source has ended. */
   readEnd(): void;
   /** Restarts the source after `receive` has returned false. */
-  resumeSource(): void;
+  unpauseSource(): void;
 }
 
 /**
@@ -46,7 +46,7 @@ export class PacedInput {
     return this.#isBorrowed ? 0 : this.#unread.buffer.byteLength;
   }
 
-  /** Accepts a borrowed chunk. Returns false if the source must pause until `resumeSource`. */
+  /** Accepts a borrowed chunk. Returns false if the source must pause until `unpauseSource`. */
   receive(chunk: Uint8Array): boolean {
     if (this.#state !== "open") return true;
     const reader = this.#reader;
@@ -110,6 +110,6 @@ export class PacedInput {
     this.wake();
     if (!this.#isSourcePaused || this.#unread.length > 0 || this.#state !== "open") return;
     this.#isSourcePaused = false;
-    this.#reader.resumeSource();
+    this.#reader.unpauseSource();
   };
 }

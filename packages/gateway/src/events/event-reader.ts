@@ -10,7 +10,7 @@ export class EventReader {
   #hasMissed: boolean;
   /** The events to deliver before those of the feed. */
   #replay: EventReplay | undefined;
-  /** The feed's events up to this ID are skipped. The reader has them from a replay or from another gateway. */
+  /** The feed's events up to this ID are skipped. The reader has them from a watch replay or from another gateway. */
   #seenUntil: EventId | undefined;
   /** The ID of the last event that was taken. */
   id: EventId;
@@ -49,7 +49,7 @@ export class EventReader {
     this.#hasMissed = false;
   }
 
-  /** Delivers the events of `replay` instead of the pending gap. The replay must have started after this reader. */
+  /** Delivers the events of `replay` instead of the pending gap. The watch replay must have started after this reader. */
   fillGap(replay: EventReplay): void {
     this.#hasMissed = false;
     this.#replay = replay;
@@ -86,7 +86,7 @@ export class EventReader {
     return entry;
   }
 
-  /** Moves on to the feed once the replay has ended, and skips the events that both contain. */
+  /** Moves on to the feed once the watch replay has ended, and skips the events that both contain. */
   #advance(): void {
     const replay = this.#replay;
     if (replay !== undefined) {

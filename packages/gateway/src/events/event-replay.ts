@@ -13,21 +13,21 @@ export interface EventReplayOptions {
   readonly recursive: boolean;
   /** The last event that the reader has seen. */
   readonly since: EventId;
-  /** The client that the replay is charged to. */
+  /** The client that the watch replay is charged to. */
   readonly owner: string;
   readonly budget: MemoryBudget;
 }
 
 /**
- * The events that one reader missed and that its feed no longer holds, fetched from the server's event history. A replay
+ * The events that one reader missed and that its feed no longer holds, fetched from the server's event history. A watch replay
  * is finite: the reader then continues in the shared feed, so resuming readers keep no watches of their own.
  *
  * The events' znodes are read in batches, as the reader consumes them.
  */
 export class EventReplay {
-  /** The replay holds every event up to this ID. */
+  /** The watch replay holds every event up to this ID. */
   until: EventId;
-  /** Called when a batch is ready, or the replay has failed. */
+  /** Called when a batch is ready, or the watch replay has failed. */
   onProgress: () => void = () => undefined;
   readonly #zk: ZooKeeper;
   readonly #options: EventReplayOptions;

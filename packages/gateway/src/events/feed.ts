@@ -235,7 +235,7 @@ export async function nodeStateOf(zk: ZooKeeper, path: string, account: MemoryAc
 
 /** Data above this size is encoded in a separate event-loop turn. */
 const LARGE_DATA_BYTES = 4096;
-const waitingForTurn = new Set<{ readonly account: MemoryAccount; resume(): void }>();
+const waitingForTurn = new Set<{ readonly account: MemoryAccount; wake(): void }>();
 
 /**
  * Waits for an event-loop turn that no other caller of this function uses, in FIFO order. One write can reach hundreds
@@ -245,8 +245,8 @@ const waitingForTurn = new Set<{ readonly account: MemoryAccount; resume(): void
  * The wait ends early if `account` is closed, because the memory budget then no longer counts the caller's data.
  */
 function nextFreeTurn(account: MemoryAccount): Promise<void> {
-  return new Promise((resume) => {
-    waitingForTurn.add({ account, resume });
+  return new Promise((wake) => {
+    waitingForTurn.add({ account, wake });
     if (waitingForTurn.size === 1) void grantTurns();
   });
 }
@@ -258,7 +258,7 @@ async function grantTurns(): Promise<void> {
     for (const waiter of waitingForTurn) {
       if (waiter !== first && waiter.account.isOpen) continue;
       waitingForTurn.delete(waiter);
-      waiter.resume();
+      waiter.wake();
     }
   }
 }

@@ -76,7 +76,7 @@ test("an unfinished upload blocks only large bodies, and only until its client d
   assert.deepEqual([(await fixture.send("GET", "/v1/nodes/slow")).status, fixture.loggedErrors()], [404, []]);
 });
 
-test("a stalled reader gets a gap when it resumes, and frees its slot when it disconnects", async (t) => {
+test("a stalled reader gets a gap when it reads again, and frees its slot when it disconnects", async (t) => {
   const fixture = await startGateway(t, { maxStreams: 1 });
   const zk = await fixture.server.connect();
   const slowSocket = sendRaw(fixture, head("GET /v1/events/"));

@@ -67,7 +67,7 @@ recipeTest("a transaction becomes visible atomically", async ({ zk, connect, adv
 });
 
 recipeTest(
-  "without replay, a node re-created during a disconnection is reported as deleted and created, even with the same version",
+  "without watch replay, a node re-created during a disconnection is reported as deleted and created, even with the same version",
   async ({ server, zk, connect, advance }) => {
     await server.seed({ app: { again: "old", gone: "", kept: "", set: "1" } });
     const cacheClient = await connect();

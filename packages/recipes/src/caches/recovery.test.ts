@@ -1,4 +1,4 @@
-// Tests how caches and changes() recover missed changes, with replay and with each fallback, by counting requests.
+// Tests how caches and changes() recover missed changes, with watch replay and with each fallback, by counting requests.
 
 import assert from "node:assert/strict";
 import { NoAuthError, text, worldACL, type ZooKeeper } from "@vivarium/client";
@@ -8,7 +8,7 @@ import { recipeTest, type TestContext } from "../testing/recipe-test.ts";
 import { type ChangeEvent, ChildrenCache, changes, TreeCache } from "./index.ts";
 
 const NODES = 200;
-/** More than the requests of a replay and of reading the changed nodes, and far fewer than NODES. */
+/** More than the requests of a watch replay and of reading the changed nodes, and far fewer than NODES. */
 const FEW_REQUESTS = 12;
 
 interface Situation {
@@ -19,7 +19,7 @@ interface Situation {
 }
 
 const SITUATIONS: Record<string, Situation> = {
-  "with replay": { replays: true },
+  "with watch replay": { replays: true },
   "with extensions disabled": { replays: false, server: { settings: { extensionsEnabled: false } } },
   "beyond the server's history": {
     replays: false,
@@ -122,7 +122,7 @@ for (const [situation, { replays, server: options, meanwhile }] of Object.entrie
   );
 }
 
-recipeTest("after a replay, changes() falls back to a scan without repeating a change", async (context) => {
+recipeTest("after a watch replay, changes() falls back to a scan without repeating a change", async (context) => {
   const { server, zk, connect, advance } = context;
   const since = await seed(context);
   await makeMissedChanges(zk);
@@ -148,7 +148,7 @@ recipeTest("changes() falls back to a scan if the replay exceeds maxQueuedEvents
   assert.deepEqual(received, ["gap /app", "created /app/n0", "dataChanged /app/n2", "caughtUp"]);
 });
 
-recipeTest("resuming by replay rejects for an unreadable path or a missing chroot", async ({ server, zk }) => {
+recipeTest("resuming by watch replay rejects for an unreadable path or a missing chroot", async ({ server, zk }) => {
   const since = (await zk.create("/secret", null, { acl: [worldACL("d")] })).stat.czxid;
   await assert.rejects(server.advanceUntil(changes(zk, "/secret", { since }).next()), NoAuthError);
   await assert.rejects(server.advanceUntil(changes(zk.chroot("/none"), "/a", { since }).next()), MissingChrootError);

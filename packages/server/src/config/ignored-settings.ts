@@ -60,7 +60,7 @@ const properties: Setting[] = ignored("property", [
   ["bitHashCacheSize", size, "10", "The watch manager does not use bit sets."],
   ["jute.maxbuffer.extrasize", size, "-1", "Records on disk are read regardless of their size."],
   ["maxWriteQueuePollTime", ms, "-1", "Only flushDelay controls how long a write waits for a batch."],
-  ["request_throttle_stall_time", ms, "100", "A throttled request resumes as soon as another request completes."],
+  ["request_throttle_stall_time", ms, "100", "A throttled request continues as soon as another request completes."],
   ["request_stale_connection_check", flag, "true", "Pending requests of a closed connection are always dropped."],
   [
     "request_throttler.shutdownTimeout",

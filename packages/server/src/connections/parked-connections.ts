@@ -15,13 +15,13 @@ const READ_AHEAD_BYTES = 4 << 10;
 export class ParkedConnections {
   readonly #clock: Clock;
   /** Schedules the connection's input for a later turn. */
-  readonly #resume: (connection: ClientConnection) => void;
+  readonly #unpause: (connection: ClientConnection) => void;
   readonly #waiting = new Set<ClientConnection>();
   #timer: Timer | null = null;
 
-  constructor(clock: Clock, resume: (connection: ClientConnection) => void) {
+  constructor(clock: Clock, unpause: (connection: ClientConnection) => void) {
     this.#clock = clock;
-    this.#resume = resume;
+    this.#unpause = unpause;
   }
 
   /** Starts parking new connections, or restarts the wait. */
@@ -53,7 +53,7 @@ export class ParkedConnections {
     this.#timer = null;
     for (const connection of this.#waiting) {
       // A client that has given up may have resumed its session elsewhere. Its ConnectRequest would take the session back.
-      if (!connection.receiveBuffer.hasEnded) this.#resume(connection);
+      if (!connection.receiveBuffer.hasEnded) this.#unpause(connection);
     }
     this.#waiting.clear();
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { FakeConnection } from "@vivarium/test-support";
 import { PauseReason, ReadControl } from "./read-control.ts";
 
-test("a socket resumes when its last pause reason is cleared, in any order", () => {
+test("a socket is unpaused when its last pause reason is cleared, in any order", () => {
   const { auth, admission, input } = PauseReason;
   for (const order of [
     [auth, admission, input],
@@ -15,7 +15,7 @@ test("a socket resumes when its last pause reason is cleared, in any order", () 
     for (const reason of [auth, admission, input]) readControl.pause(reason);
     const readingStates = order.map((reason) => {
       readControl.clear(reason);
-      readControl.resumeIfClear();
+      readControl.unpauseIfClear();
       return !socket.isPaused;
     });
     assert.deepEqual(readingStates, [false, false, true]);

@@ -63,17 +63,17 @@ export class ReadControl {
     return (this.#reasons & ~PauseReason.auth) !== 0;
   }
 
-  /** Clears a reason. The caller processes buffered input first, then calls `resumeIfClear`. */
+  /** Clears a reason. The caller processes buffered input first, then calls `unpauseIfClear`. */
   clear(reason: PauseReason): void {
     this.#reasons &= ~reason;
   }
 
-  /** Resumes the socket unless a reason is still set. */
-  resumeIfClear(): void {
+  /** Unpauses the socket unless a reason is still set. */
+  unpauseIfClear(): void {
     if (this.#reasons === 0) this.#socket.resume();
   }
 
-  /** Resumes the socket of a closed connection in order to receive the client's FIN. */
+  /** Unpauses the socket of a closed connection in order to receive the client's FIN. */
   awaitEnd(): void {
     this.#socket.resume();
   }

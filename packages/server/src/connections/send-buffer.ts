@@ -248,7 +248,7 @@ export class SendBuffer {
 
   /**
    * Whether unsent output is above the high-water mark, so that the connection needs backpressure. It tries a flush
-   * first, because output that the socket accepts at once causes no drain event to resume on.
+   * first, because output that the socket accepts at once causes no drain event to unpause on.
    */
   needsBackpressure(isMemoryShort = false): boolean {
     const highWaterBytes = isMemoryShort ? SMALL_OUTPUT_BYTES : OUTPUT_HIGH_WATER_BYTES;

@@ -20,4 +20,4 @@ export { compareSnapshots, type Difference } from "./snapshots/compare.ts";
 export { type NodeEntry, readEntries, type SnapshotInfo, snapshotFileAt } from "./snapshots/read-nodes.ts";
 export { type Summary, summarize } from "./snapshots/summary.ts";
 export { type DataFiles, PastTree, zxidAt } from "./tree-at.ts";
-export { DigestReplay, type Verification, verifyLogDigests, verifySnapshot } from "./verify-digests.ts";
+export { type Verification, VerifyingLogReplay, verifyLogDigests, verifySnapshot } from "./verify-digests.ts";

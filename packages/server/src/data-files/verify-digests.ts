@@ -33,8 +33,8 @@ export interface Verification {
   readonly detail: string;
 }
 
-/** Builds a tree from files and records how their digests compare with it. Use one instance for one replay. */
-export class DigestReplay implements StateBuilder<DataTree> {
+/** Builds a tree from files and records how their digests compare with it. Use one instance for one log replay. */
+export class VerifyingLogReplay implements StateBuilder<DataTree> {
   readonly #evidence: DigestEvidence;
   /** The digest in the snapshot. It is accepted even if it is stored with an earlier zxid, as Apache's leaders do. */
   #snapshotDigest: bigint | undefined;
@@ -42,9 +42,9 @@ export class DigestReplay implements StateBuilder<DataTree> {
   /** The last transaction that lacked an expected digest. A later matching digest confirms it. */
   #undigestedZxid: Zxid = -1;
 
-  /** Creates a replay for these files. @throws StorageError */
-  static async of(files: DataFiles): Promise<DigestReplay> {
-    return new DigestReplay(await readDigestEvidence(files.disk, files));
+  /** Creates a log replay for these files. @throws StorageError */
+  static async of(files: DataFiles): Promise<VerifyingLogReplay> {
+    return new VerifyingLogReplay(await readDigestEvidence(files.disk, files));
   }
 
   private constructor(evidence: DigestEvidence) {
@@ -93,7 +93,7 @@ export class DigestReplay implements StateBuilder<DataTree> {
     return judgeMismatches(tree.digests.mismatchRuns, this.#evidence, boundaries);
   }
 
-  /** Whether the replay must continue before its mismatches can be judged, because the next digests may resolve them. */
+  /** Whether the log replay must continue before its mismatches can be judged, because the next digests may resolve them. */
   mayResolve({ digests, lastProcessedZxid }: DataTree): boolean {
     const last = digests.mismatchRuns.at(-1);
     if (last === undefined) return false;
@@ -129,10 +129,10 @@ export class DigestReplay implements StateBuilder<DataTree> {
  * matches. A problem in the log gives "could not check", not "damaged".
  */
 export async function verifySnapshot(files: DataFiles, snapshot: SnapshotFile): Promise<Verification> {
-  let replay: DigestReplay;
+  let replay: VerifyingLogReplay;
   let tree: DataTree;
   try {
-    replay = await DigestReplay.of(files);
+    replay = await VerifyingLogReplay.of(files);
     tree = await load(files, snapshot, replay);
   } catch (error) {
     return failureResult(error, error instanceof DamagedDataError ? "damaged" : "could not check");
@@ -149,7 +149,7 @@ export async function verifySnapshot(files: DataFiles, snapshot: SnapshotFile): 
 
 /**
  * Compares the digest of every logged transaction that follows a snapshot. After a gap that a later snapshot covers,
- * the replay continues from that snapshot.
+ * the log replay continues from that snapshot.
  */
 export async function verifyLogDigests(files: DataFiles): Promise<Verification> {
   let result: Verification = { outcome: "could not check", detail: "no snapshot could be read to replay the log from" };
@@ -157,7 +157,7 @@ export async function verifyLogDigests(files: DataFiles): Promise<Verification> 
   try {
     for (const snapshot of (await listSnapshots(files.disk, files.snapshots)).toReversed()) {
       if (snapshot.zxid < from) continue;
-      const replay = await DigestReplay.of(files);
+      const replay = await VerifyingLogReplay.of(files);
       const tree = await load(files, snapshot, replay).catch((error: unknown) => {
         if (!(error instanceof DamagedDataError)) throw error;
       });
@@ -185,7 +185,7 @@ function coveringSnapshot(error: unknown): Zxid {
 }
 
 /** @throws DamagedDataError if the content is invalid */
-async function load({ disk }: DataFiles, snapshot: SnapshotFile, replay: DigestReplay): Promise<DataTree> {
+async function load({ disk }: DataFiles, snapshot: SnapshotFile, replay: VerifyingLogReplay): Promise<DataTree> {
   try {
     const sink = replay.createSink(snapshot.zxid);
     await readSnapshot(disk, snapshot, sink);
@@ -199,7 +199,7 @@ async function load({ disk }: DataFiles, snapshot: SnapshotFile, replay: DigestR
 async function replayLog(
   files: DataFiles,
   tree: DataTree,
-  replay: DigestReplay,
+  replay: VerifyingLogReplay,
   shouldContinue: () => boolean,
 ): Promise<void> {
   const { disk, logs } = files;

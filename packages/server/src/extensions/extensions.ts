@@ -17,8 +17,8 @@ import { readPart } from "./keeper-request.ts";
 import { prepareKeeperWrite } from "./keeper-writes.ts";
 import type { OutcomeHistory } from "./outcome-history.ts";
 import { PagedChildren } from "./paged-children.ts";
-import { ReplayBudget } from "./replay-budget.ts";
-import { type ReplayStats, WatchReplay } from "./watch-replay.ts";
+import { WatchReplay, type WatchReplayStats } from "./watch-replay.ts";
+import { WatchReplayBudget } from "./watch-replay-budget.ts";
 import { planWrite, type WritePlan } from "./write-plan.ts";
 import { type OwnedWrite, type ResolutionStats, type StreamCaller, WriteStreams } from "./write-streams.ts";
 
@@ -41,7 +41,7 @@ export interface ExtensionsOptions {
   readonly maxRequestBytes: number;
   readonly support: TermSupport;
   readonly isReadOnly: boolean;
-  readonly stats: ReplayStats & ResolutionStats;
+  readonly stats: WatchReplayStats & ResolutionStats;
   readonly outcomes: OutcomeHistory | null;
   /** Returns the monotonic time. */
   readonly nowMs: () => number;
@@ -85,7 +85,7 @@ export class Extensions implements DiscoverySource {
     this.announcesMultiRead = this.isEnabled && config.announceMultiRead;
     this.maxRequestBytes = options.maxRequestBytes;
     const history = tree.changeRecorder;
-    const budget = new ReplayBudget(config.watchHistoryBytes, options.nowMs);
+    const budget = new WatchReplayBudget(config.watchHistoryBytes, options.nowMs);
     this.watchReplay =
       history instanceof EventHistory && !isReadOnly ? new WatchReplay({ tree, auth, history, budget, stats }) : null;
     const { hasCapableLeader } = support;

@@ -11,12 +11,12 @@ import {
   parentOf,
   REPLY_HEADER_BYTES,
   type ReplayedEvent,
-  ReplayStatus,
+  WatchReplayStatus,
 } from "@vivarium/core/protocol";
 import { type AuthRegistry, type Caller, type DataTree, NONE, PARSED_BYTE_WEIGHT, SubtreeMap } from "../tree/index.ts";
 import type { EventHistory, HistoryCursor } from "./event-history.ts";
 import { PathFilter } from "./path-filter.ts";
-import type { ReplayBudget } from "./replay-budget.ts";
+import type { WatchReplayBudget } from "./watch-replay-budget.ts";
 
 /**
  * The work after which a page ends, in bytes of skipped records. That is about 20,000 typical records under other paths,
@@ -29,7 +29,7 @@ const EMPTY_REPLY_BYTES = REPLY_HEADER_BYTES + 20;
 const EVENT_BYTES = 16;
 
 /** Running totals for the metrics. */
-export interface ReplayStats {
+export interface WatchReplayStats {
   watchEventsReplayed: number;
   watchReplayGaps: number;
 }
@@ -38,8 +38,8 @@ export interface WatchReplayOptions {
   readonly tree: DataTree;
   readonly auth: AuthRegistry;
   readonly history: EventHistory;
-  readonly budget: ReplayBudget;
-  readonly stats: ReplayStats;
+  readonly budget: WatchReplayBudget;
+  readonly stats: WatchReplayStats;
 }
 
 /**
@@ -65,7 +65,7 @@ export class WatchReplay {
     const response = scan.run((remainingBytes) => budget.admit(caller, remainingBytes));
     budget.charge(caller, scan.weight);
     stats.watchEventsReplayed += response.events.length;
-    if (response.status === ReplayStatus.gap) stats.watchReplayGaps++;
+    if (response.status === WatchReplayStatus.gap) stats.watchReplayGaps++;
     GetEventsResponse.write(writer, response);
     return ErrorCode.OK;
   }
@@ -96,38 +96,38 @@ class PageScan {
     return this.#weight;
   }
 
-  /** @param admit Whether the budget allows a scan of so many bytes. If not, the replay ends with a gap. */
+  /** @param admit Whether the budget allows a scan of so many bytes. If not, the watch replay ends with a gap. */
   run(admit: (remainingBytes: number) => boolean): GetEventsResponse {
     const { history, tree } = this.#options;
     const { fromZxid, fromChange } = this.#request;
     const nextZxid = tree.lastProcessedZxid + 1;
-    if (fromZxid <= history.floorZxid) return this.#end(ReplayStatus.gap, fromZxid, fromChange);
-    if (fromZxid > nextZxid) return this.#end(ReplayStatus.gap, fromZxid, fromChange);
+    if (fromZxid <= history.floorZxid) return this.#end(WatchReplayStatus.gap, fromZxid, fromChange);
+    if (fromZxid > nextZxid) return this.#end(WatchReplayStatus.gap, fromZxid, fromChange);
     const cursor = history.seek(fromZxid, fromChange);
     while (cursor.next()) {
       if (cursor.zxid < fromZxid || (cursor.zxid === fromZxid && cursor.change < fromChange)) continue;
       const isFirst = this.#weight === 0;
-      if (isFirst && !admit(cursor.remainingBytes)) return this.#end(ReplayStatus.gap, fromZxid, fromChange);
-      const status = this.#weight >= PAGE_WEIGHT ? ReplayStatus.more : this.#add(cursor);
+      if (isFirst && !admit(cursor.remainingBytes)) return this.#end(WatchReplayStatus.gap, fromZxid, fromChange);
+      const status = this.#weight >= PAGE_WEIGHT ? WatchReplayStatus.more : this.#add(cursor);
       if (status !== undefined) return this.#end(status, cursor.zxid, cursor.change);
     }
-    return this.#end(ReplayStatus.done, nextZxid, 0);
+    return this.#end(WatchReplayStatus.done, nextZxid, 0);
   }
 
-  #end(status: ReplayStatus, nextZxid: number, nextChange: number): GetEventsResponse {
+  #end(status: WatchReplayStatus, nextZxid: number, nextChange: number): GetEventsResponse {
     return { status, nextZxid, nextChange, events: this.#events };
   }
 
   /** Adds the events of one record, or none of them and returns the status with which the page ends. */
-  #add(record: HistoryCursor): ReplayStatus | undefined {
+  #add(record: HistoryCursor): WatchReplayStatus | undefined {
     this.#weight += record.sizeBytes;
     if (!record.passes(this.#filter)) return undefined;
     this.#weight += record.sizeBytes * PARSED_BYTE_WEIGHT;
     const events = this.#visibleEvents(record);
-    if (events.some(({ path }) => this.#isRevoked(path))) return ReplayStatus.gap;
+    if (events.some(({ path }) => this.#isRevoked(path))) return WatchReplayStatus.gap;
     for (const { path } of events) this.#replyBytes += EVENT_BYTES + utf8Length(path);
     if (this.#replyBytes > this.#request.maxReplyBytes)
-      return this.#events.length > 0 ? ReplayStatus.more : ReplayStatus.gap;
+      return this.#events.length > 0 ? WatchReplayStatus.more : WatchReplayStatus.gap;
     this.#events.push(...events);
     return undefined;
   }

@@ -96,7 +96,7 @@ export const watchMetrics: readonly MetricDefinition[] = [
   counter(
     "watch_replay_gap_count",
     "requests",
-    "Replays that ended in a gap, usually because the events were older than the history (`watchHistoryBytes`).",
+    "Watch replays that ended in a gap, usually because the events were older than the history (`watchHistoryBytes`).",
     "watchReplayGaps",
   ),
 ];

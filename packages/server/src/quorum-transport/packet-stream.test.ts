@@ -207,7 +207,7 @@ test("the read timeout closes the connection, and restarts on each packet and af
   }
   stream.pause();
   await fixture.settle(5000);
-  stream.resume();
+  stream.unpause();
   await fixture.settle(999);
   assert.equal(events.length, 5);
   stream.setReadTimeout(300);
@@ -239,7 +239,7 @@ test("a long step just before the check of the read timeout does not count as th
   assert.equal(stream.closeReason, "nothing was received for 1000 ms");
 });
 
-test("a paused stream delivers no packets, and delivers them in order when resumed", async () => {
+test("a paused stream delivers no packets, and delivers them in order when unpaused", async () => {
   const fixture = new TransportFixture();
   const { stream, raw } = await fixture.stream();
   const events: string[] = [];
@@ -251,7 +251,7 @@ test("a paused stream delivers no packets, and delivers them in order when resum
   raw.connection.write(bytesOf(packet("ACK", 4)));
   await fixture.settle();
   assert.deepEqual(events, ["1", "2"]);
-  stream.resume();
+  stream.unpause();
   await fixture.settle();
   assert.deepEqual(events, ["1", "2", "3", "4"]);
 });

@@ -243,13 +243,13 @@ export class PacketStream {
     this.#armReadTimer();
   }
 
-  /** Stops delivering packets until `resume`, which applies backpressure to the peer. */
+  /** Stops delivering packets until `unpause`, which applies backpressure to the peer. */
   pause(): void {
     this.#isPaused = true;
     if (this.#closeReason === null) this.#setConnectionPaused(true);
   }
 
-  resume(): void {
+  unpause(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
     this.#processInput();
@@ -311,7 +311,7 @@ export class PacketStream {
     if (this.#closeReason === null) this.#setConnectionPaused(!this.#canRead());
   }
 
-  /** Pauses or resumes the connection. The read timeout restarts on resume. */
+  /** Pauses or unpauses the connection. Unpausing restarts the read timeout. */
   #setConnectionPaused(shouldPause: boolean): void {
     if (shouldPause === this.#isConnectionPaused) return;
     this.#isConnectionPaused = shouldPause;

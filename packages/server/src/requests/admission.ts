@@ -60,7 +60,7 @@ export interface AdmissionHost {
  * Counts the requests in flight, and pauses a connection whose next request must wait (backpressure). Requests wait in
  * the sockets and are not dropped or reordered.
  *
- *   paused because                              resumed when
+ *   paused because                              unpaused when
  *   too much of its output is unsent            its socket has drained
  *   too many requests are in flight             capacity is free, or it has no pending request
  *   its reply is large and memory is short      other clients have read theirs, or the wait has lasted too long
@@ -88,7 +88,7 @@ export class Admission {
   readonly #waitingForMemory = new Set<ClientConnection>();
   /** Connections that wait for fewer requests to be in flight, in FIFO order. */
   readonly #queue = new Set<ClientConnection>();
-  /** Connections that `next` can resume. */
+  /** Connections that `next` can unpause. */
   readonly #ready = new Set<ClientConnection>();
   /** Connections that wait with a heavy write, and its size. They move to `#reserved` when capacity is free. */
   readonly #heavyQueue = new Map<ClientConnection, number>();
@@ -128,12 +128,12 @@ export class Admission {
     return this.#inProcess === 0;
   }
 
-  /** Makes writes and syncs wait in their connections, until `resumeWrites`. */
+  /** Makes writes and syncs wait in their connections, until `unpauseWrites`. */
   stopWrites(): void {
     this.#stoppedWriters ??= new Set();
   }
 
-  resumeWrites(): void {
+  unpauseWrites(): void {
     const stopped = this.#stoppedWriters ?? [];
     this.#stoppedWriters = null;
     for (const connection of stopped) this.wake(connection);
@@ -343,7 +343,7 @@ export class Admission {
   wake(connection: ClientConnection): void {
     connection.receiveBuffer.readControl.clear(PauseReason.admission);
     this.#host.postpone(connection);
-    connection.receiveBuffer.readControl.resumeIfClear();
+    connection.receiveBuffer.readControl.unpauseIfClear();
   }
 
   /** Checks a connection between two requests. If it must wait, pauses it and returns true. See `next`. */

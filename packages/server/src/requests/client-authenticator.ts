@@ -23,8 +23,8 @@ export interface ClientAuthenticatorOptions {
   readonly credentialExpiry: Pick<CredentialExpiry<ClientConnection>, "track">;
   /** The data of a node; undefined if the node does not exist. */
   dataOf(path: string): Uint8Array | null | undefined;
-  /** Resumes processing the connection's input. */
-  resume(connection: ClientConnection): void;
+  /** Continues processing the connection's input. */
+  unpause(connection: ClientConnection): void;
   warn(message: string, fields: Record<string, unknown>): void;
 }
 
@@ -134,8 +134,8 @@ export class ClientAuthenticator {
     if (connection.state !== "open") return;
     this.#answerAuth(request, result, reason);
     readControl.clear(PauseReason.auth);
-    this.#options.resume(connection);
-    readControl.resumeIfClear();
+    this.#options.unpause(connection);
+    readControl.unpauseIfClear();
   }
 
   #answerAuth({ connection, xid, scheme }: AuthRequest, authentication: AuthResult | undefined, reason?: string): void {

@@ -9,7 +9,7 @@ export type Read = (connection: ClientConnection, type: number, reader: Borrowed
 /** The parts of the server that a `TrafficMonitor` uses. */
 export interface TrafficHost {
   readonly stats: ServerStats;
-  /** Resumes processing the connection's input in a later turn. */
+  /** Continues processing the connection's input in a later turn. */
   postpone(connection: ClientConnection): void;
   readonly read: Read;
 }

@@ -2,7 +2,7 @@ import { basename, dirname, join } from "node:path";
 import { type Member, type Zxid, zxidEpoch } from "@vivarium/core/protocol";
 import type { Disk, Logger } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import { DigestReplay, zxidText } from "../data-files/index.ts";
+import { VerifyingLogReplay, zxidText } from "../data-files/index.ts";
 import { createEnvironment, type ServerEnvironment } from "../service/index.ts";
 import { loadEnsembleModule, withTls } from "../startup/index.ts";
 import {
@@ -163,7 +163,7 @@ async function checkStartup(files: ServerFiles): Promise<{ damage: string | null
   const { disk, directories, config } = files;
   try {
     if (config.isDistributed) await checkForMissingFiles(disk, directories, { mayBeEmpty: config.snapshotTrustEmpty });
-    const state = await DigestReplay.of({ disk, ...directories });
+    const state = await VerifyingLogReplay.of({ disk, ...directories });
     const recovered = await checkDataDirectory({ ...checkOptions(files), state, checksEpochs: config.isDistributed });
     return { damage: null, isAheadOfLog: recovered.state.digests.awaited !== undefined };
   } catch (error) {
@@ -184,7 +184,7 @@ interface CheckedData {
 /** Checks that the data is intact up to where it ends. @throws DamagedDataError */
 async function checkData(files: ServerFiles, ignoresSnapshotsAfter = Number.POSITIVE_INFINITY): Promise<CheckedData> {
   const { disk, directories } = files;
-  const replay = await DigestReplay.of({ disk, ...directories });
+  const replay = await VerifyingLogReplay.of({ disk, ...directories });
   const recovered = await checkDataDirectory({
     ...checkOptions(files),
     state: replay,

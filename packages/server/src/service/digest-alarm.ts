@@ -103,7 +103,7 @@ export class DigestAlarm {
   }
 
   /**
-   * Records the verdict on a replay, once its tree is the server's. A replay never closes an alarm, because the log
+   * Records the verdict on a log replay, once its tree is the server's. A log replay never closes an alarm, because the log
    * does not show whether this server computed the digests that match.
    */
   replayed({ unresolved, gapBefore }: MismatchVerdict): void {

@@ -18,7 +18,7 @@ const ACCEPTED_DIGEST_FILE = "digestAccepted";
 export interface DigestAlarmRecord {
   /**
    * - `mismatch`: the tree did not match the digest in a transaction or snapshot.
-   * - `gap`: the digests stop matching where an epoch starts, so the replay may have crossed a gap in the log.
+   * - `gap`: the digests stop matching where an epoch starts, so the log replay may have crossed a gap in the log.
    * - `quarantined`: the data must not be used. The file is invalid, so what it recorded is unknown.
    */
   readonly state: "mismatch" | "gap" | "quarantined";

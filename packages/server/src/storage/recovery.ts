@@ -9,8 +9,8 @@ import { basename, join } from "node:path";
 import { internalSizes, invariant } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import {
+  type LogReplayFastPath,
   makeZxid,
-  type ReplayFastPath,
   readTxn,
   type SnapshotSink,
   type Txn,
@@ -52,8 +52,8 @@ export interface StateBuilder<State> {
   createSink(zxid: Zxid): SnapshotSink & { finish(): State };
   /** Applies a logged transaction. It must tolerate transactions that the fuzzy snapshot already includes. */
   apply(state: State, txn: Txn): void;
-  /** Called once, when the replay begins. `apply` receives only the transactions that the result declines. */
-  fastPath?(state: State): ReplayFastPath;
+  /** Called once, when the log replay begins. `apply` receives only the transactions that the result declines. */
+  fastPath?(state: State): LogReplayFastPath;
 }
 
 export interface CheckOptions<State> {
@@ -101,8 +101,8 @@ export interface Recovered<State> {
   /** True if no snapshot exists on disk. The caller must take or receive one before it logs a transaction. */
   needsSnapshot: boolean;
   /**
-   * The epoch boundaries that the replay crossed without evidence that nothing is missing there, as in a log written by
-   * Apache. If the digests stop matching at one of them, the replay may have crossed a gap.
+   * The epoch boundaries that the log replay crossed without evidence that nothing is missing there, as in a log written by
+   * Apache. If the digests stop matching at one of them, the log replay may have crossed a gap.
    */
   unprovenBoundaries: EpochBoundary[];
   /** The newer snapshots that could not be read. The log had all their transactions. */

@@ -21,7 +21,7 @@ async function openConnection(t: TestContext, settings: Settings = {}) {
   return { client, connection: port.accepted[0] as Connection };
 }
 
-test("a receiver that pauses again right after it resumes keeps backpressure on the sender", async (t) => {
+test("a receiver that pauses again right after it unpauses keeps backpressure on the sender", async (t) => {
   const { client, connection } = await openConnection(t);
   // More than the socket buffers can hold.
   client.write(new Uint8Array(64 << 20));

@@ -242,7 +242,7 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     else this.emit("end");
   }
 
-  resumeSource(): void {
+  unpauseSource(): void {
     const { socket } = this.#options;
     if (!socket.destroyed) this.#restartSocket.call(socket, 0);
   }

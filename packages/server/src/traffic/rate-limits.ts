@@ -93,7 +93,7 @@ export class RateLimits {
   #pause(connection: ClientConnection, pauseMs: number): void {
     const { readControl } = connection.receiveBuffer;
     readControl.pause(PauseReason.rate);
-    const resume = () => {
+    const unpause = () => {
       if (connection.state !== "open") return;
       // Keep the socket paused until buffered requests are processed, because new input would overwrite their arrival
       // time.
@@ -101,7 +101,7 @@ export class RateLimits {
       readControl.clear(PauseReason.rate);
       this.#host.postpone(connection);
     };
-    this.#clock.setTimer(Math.ceil(pauseMs), resume, { background: true });
+    this.#clock.setTimer(Math.ceil(pauseMs), unpause, { background: true });
   }
 }
 

@@ -466,7 +466,7 @@ test("the children of different parents may be interleaved, but duplicates are r
   assert.throws(() => load(["", "/a", "/b", "/b/1", "/a/1", "/a", "/a/1"]), /two nodes of one path/);
 });
 
-test("children are listed in creation order, including after a restart and a replay", () => {
+test("children are listed in creation order, including after a restart and a log replay", () => {
   const live = new DataTree(options);
   const apply = applier(live);
   const txns: Txn[] = [];

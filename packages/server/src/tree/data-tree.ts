@@ -4,6 +4,7 @@ import {
   CONFIG_PATH,
   CONTAINER_OWNER,
   ErrorCode,
+  type LogReplayFastPath,
   OpCode,
   type OwnerRules,
   type PathList,
@@ -11,7 +12,6 @@ import {
   PROC_PATH,
   QUOTA_PATH,
   READ_ACL_UNSAFE,
-  type ReplayFastPath,
   readTxn,
   type SetDataTxn,
   SnapshotNode,
@@ -301,7 +301,7 @@ export class DataTree {
 
   /**
    * Deletes the paths that the transaction lists, then any other ephemerals of the session, which can only be left over
-   * from replay.
+   * from log replay.
    */
   #closeSession(paths: PathList, { clientId: sessionId, zxid }: TxnHeader): TxnResult {
     const owned = this.owned.ephemerals(sessionId);
@@ -322,7 +322,7 @@ export class DataTree {
   }
 
   /** Returns a faster way to replay the log into a tree that is not in use yet. Its result is the same as that of `apply`. */
-  replayFastPath(): ReplayFastPath {
+  logReplayFastPath(): LogReplayFastPath {
     invariant(
       this.resultRecorder === null && this.writeMonitor === null && !this.#isExactPending,
       "the log is replayed before histories and metrics are kept",

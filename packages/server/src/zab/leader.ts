@@ -556,7 +556,7 @@ export class Leader {
     this.#transfer = { reason, named, timeoutMs, startMs, round, drain };
     if (drain === null) return;
     // The members take no writes for as long as the drain, the search and the `leaving` phase can last together. The
-    // limit lets them resume if the transfer never completes.
+    // limit lets them continue if the transfer never completes.
     const forMs = drainMs + 2 * timeoutMs;
     const packet = quorumPacket(QuorumPacketType.DRAIN, -1, encode(int, forMs));
     for (const link of links.activeWith(Capability.heldConnections)) links.send(link, packet);

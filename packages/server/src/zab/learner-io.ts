@@ -59,7 +59,7 @@ export type LearnerInput =
   /** The number of bytes received since the last such input, which may be 0. Send it periodically until `serve`. */
   | { readonly type: "syncProgress"; readonly bytes: number }
   /** Response to `yield`. */
-  | { readonly type: "resumed" }
+  | { readonly type: "continued" }
   | { readonly type: "disconnected" }
   /** Ends the term, because waiting for this leader is futile. */
   | { readonly type: "abandon"; readonly reason: string }
@@ -132,7 +132,7 @@ export type LearnerOutput =
   | { readonly type: "verifyLeader" }
   /** The leader has confirmed the cluster ID: store it. */
   | { readonly type: "clusterIdConfirmed"; readonly clusterId: ClusterId }
-  /** More packets are queued than one step processes. Report `resumed` in the next event-loop turn. */
+  /** More packets are queued than one step processes. Report `continued` in the next event-loop turn. */
   | { readonly type: "yield" }
   /** The leader has sent UPTODATE: start serving clients. */
   | { readonly type: "serve"; readonly epoch: number }

@@ -56,17 +56,17 @@ for (const { name, entryBytes, sliceCount } of [
   test(`a DIFF of ${name} is logged and applied in slices, and is durable before it is applied`, () => {
     const count = 2 * sliceCount + 1;
     const { step, receive } = followerWithDiff({ count, entryBytes });
-    const resume = () => step({ type: "resumed" });
+    const nextSlice = () => step({ type: "continued" });
     const flushed = (counter: number) => step({ type: "flushed", zxid: makeZxid(1, counter) });
     assert.deepEqual(receive(NEWLEADER, makeZxid(2, 0)), { append: sliceCount, yield: 1 });
     assert.deepEqual(flushed(sliceCount), {});
-    assert.deepEqual(resume(), { append: sliceCount, yield: 1 });
-    assert.deepEqual(resume(), { append: 1 });
+    assert.deepEqual(nextSlice(), { append: sliceCount, yield: 1 });
+    assert.deepEqual(nextSlice(), { append: 1 });
     assert.deepEqual(flushed(count - 1), {});
     assert.deepEqual(flushed(count), { commit: sliceCount, yield: 1 });
     assert.deepEqual(receive(UPTODATE, -1), {});
-    assert.deepEqual(resume(), { commit: sliceCount, yield: 1 });
-    assert.deepEqual(resume(), { commit: 1, storeCurrentEpoch: 1 });
+    assert.deepEqual(nextSlice(), { commit: sliceCount, yield: 1 });
+    assert.deepEqual(nextSlice(), { commit: 1, storeCurrentEpoch: 1 });
     assert.deepEqual(step({ type: "currentEpochStored", epoch: 2 }), { send: 2, serve: 1 });
   });
 }

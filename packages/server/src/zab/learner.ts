@@ -77,7 +77,7 @@ export class Learner {
   #isCumulative = false;
   /** The input that must arrive before queued packets are processed. */
   #busy: LearnerInput["type"] | null = null;
-  /** The step of the sync that continues with its next slice at the input `resumed`, before any queued packet. */
+  /** The step of the sync that continues with its next slice at the input `continued`, before any queued packet. */
   #nextSlice: "log" | "deliver" | null = null;
   readonly #queuedPackets = new Fifo<QuorumPacket>();
   /** The zxid of the TRUNC or SNAP packet. */
@@ -192,11 +192,11 @@ export class Learner {
 
   #yield(nextSlice: "log" | "deliver" | null): void {
     this.#nextSlice = nextSlice;
-    this.#busy = "resumed";
+    this.#busy = "continued";
     this.#outputs.push({ type: "yield" });
   }
 
-  #resumed(): void {
+  #continued(): void {
     const nextSlice = this.#nextSlice;
     this.#nextSlice = null;
     if (nextSlice === "log") this.#logSync();
@@ -223,8 +223,8 @@ export class Learner {
         return this.#resetTimeout();
       case "syncProgress":
         return this.#checkSyncRate(input.bytes);
-      case "resumed":
-        return this.#resumed();
+      case "continued":
+        return this.#continued();
       case "disconnected":
         return this.#stepDown("the connection to the leader ended");
       case "abandon":

@@ -57,7 +57,7 @@ export class Attacker {
     this.#addresses = addresses;
   }
 
-  /** Opens a connection that sends these bytes and reads nothing until it is resumed. */
+  /** Opens a connection that sends these bytes and reads nothing until it is unpaused. */
   send(port: number, ...chunks: (Uint8Array | string)[]): Socket {
     const localAddress = this.#addresses[this.#sockets.length % this.#addresses.length] as string;
     const socket = connect({ port, host: "127.0.0.1", localAddress }, () => this.connections++);

@@ -43,7 +43,7 @@ export async function checkStandaloneRecovery(options: StandaloneRecoveryOptions
     server = new ServerProcess({ dataDir: copy, port: await freePort() });
     await server.waitUntilServing();
     await compare(server.port);
-    // Fail on any logged error, such as a digest mismatch during the replay.
+    // Fail on any logged error, such as a digest mismatch during the log replay.
     const errorLine = / ERROR .*/.exec(server.output);
     if (errorLine !== null) throw new InvariantViolation(`recovery logged an error:${errorLine[0]}`);
   } catch (error) {

@@ -34,7 +34,7 @@ export class Writer {
   /** Number of operations that may still be sent. See `allow`. */
   #allowance = Number.POSITIVE_INFINITY;
   /** Sends more operations. Null while the writer is not connected. */
-  #resume: (() => void) | null = null;
+  #unpause: (() => void) | null = null;
   #onDisconnect: () => void = () => {};
   /** The first violation detected. */
   #violation: Error | null = null;
@@ -85,7 +85,7 @@ export class Writer {
   /** Paces the writer: it sends at most `count` more operations until the next call. */
   allow(count: number): void {
     this.#allowance = count;
-    this.#resume?.();
+    this.#unpause?.();
   }
 
   /** Stops sending new operations. Those in flight still complete. */
@@ -177,12 +177,12 @@ export class Writer {
   #writeUntilDisconnected(): Promise<boolean> {
     return new Promise<boolean>((resolve) => {
       const end = (isLost: boolean) => {
-        this.#resume = null;
+        this.#unpause = null;
         resolve(isLost);
       };
       this.#onDisconnect = () => end(true);
-      this.#resume = () => this.#fillWindow(() => end(false));
-      this.#resume();
+      this.#unpause = () => this.#fillWindow(() => end(false));
+      this.#unpause();
     });
   }
 

@@ -48,7 +48,7 @@ export interface Plan {
   /** The longest network delay and the longest fsync. */
   readonly latencyMs: number;
   readonly syncMs: number;
-  /** Whether the nodes have an ACL, so that a write or a replay without the credentials fails. */
+  /** Whether the nodes have an ACL, so that a write or a watch replay without the credentials fails. */
   readonly hasAcl: boolean;
   /** The probability that a call has a short timeout or is aborted. */
   readonly cancelShare: number;

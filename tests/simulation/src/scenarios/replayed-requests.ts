@@ -572,7 +572,7 @@ const REFUSED_CASES: readonly RefusedCase[] = [
       {
         bug: "it is replayed again",
         file: "requests/request-dispatcher.ts",
-        from: "request.isReplayable = !isReplay;",
+        from: "request.isReplayable = !isReplayedRequest;",
         to: "request.isReplayable = true;",
         fails: NOT_APPLIED,
       },

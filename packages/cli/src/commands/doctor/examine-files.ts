@@ -3,7 +3,7 @@ import { basename, dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Zxid } from "@vivarium/core/protocol";
 import { NodeDisk } from "@vivarium/core/runtime";
-import { DigestReplay, PastTree, summarize, verifyLogs, zxidText } from "@vivarium/server/internal/data-files";
+import { PastTree, summarize, VerifyingLogReplay, verifyLogs, zxidText } from "@vivarium/server/internal/data-files";
 import {
   checkDataDirectory,
   checkEpochFiles,
@@ -228,7 +228,7 @@ async function damagedSnapshot(path: string, isNewest: boolean): Promise<Diagnos
 /** Loads the data exactly as a starting server does, and compares every digest on the way. */
 async function checkRecovery(files: ExaminedFiles): Promise<Diagnosis> {
   const { snapshots, logs, trustEmptySnapshot = false } = files;
-  const replay = await DigestReplay.of({ disk, snapshots, logs });
+  const replay = await VerifyingLogReplay.of({ disk, snapshots, logs });
   const recovered = await checkDataDirectory({
     disk,
     directories: { snapshots, logs, dataLogDir: dirname(logs) },

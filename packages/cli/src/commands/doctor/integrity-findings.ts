@@ -44,7 +44,7 @@ function digestAlarm(server: ServerInfo, comparison: Comparison, areAllServing: 
   if (hasAlarm(server)) evidence.push("Its digest alarm is open.");
   if (metrics.get("digest_alarm_gap") === 1) {
     evidence.push(
-      "Its replay may have crossed a gap in the log, so it may lack writes. If it leads, other members can copy its tree.",
+      "Its log replay may have crossed a gap in the log, so it may lack writes. If it leads, other members can copy its tree.",
     );
   }
   return [{ kind: "digest-mismatch", where: name, evidence, ...explainMismatch(server, comparison, areAllServing) }];

@@ -70,7 +70,7 @@ async function* verify(targets: readonly string[], line: CommandLine, terminal: 
     terminal.print(line.has("json") ? jsonLine(reportFields(report)) : reportText(report));
     yield report;
   }
-  // Skip the replay if damage was found, because it would only fail at the same place.
+  // Skip the log replay if damage was found, because it would only fail at the same place.
   for (const logs of isIntact ? directories : []) {
     const findings = await digestFindings({ disk, logs, snapshots: snapshots ?? logs });
     if (findings === null) continue;

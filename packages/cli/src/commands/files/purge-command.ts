@@ -1,6 +1,6 @@
 import type { Zxid } from "@vivarium/core/protocol";
 import { type Disk, isDiskFull, NodeDisk } from "@vivarium/core/runtime";
-import { DigestReplay } from "@vivarium/server/internal/data-files";
+import { VerifyingLogReplay } from "@vivarium/server/internal/data-files";
 import {
   checkDataDirectory,
   DataDirectories,
@@ -95,7 +95,7 @@ async function openDirectories(disk: Disk, location: DataLocation, isOnline: boo
  * @throws StorageError
  */
 async function requireRecoverable(disk: Disk, directories: DataDirectories, onWarning: (message: string) => void) {
-  const replay = await DigestReplay.of({ disk, snapshots: directories.snapshots, logs: directories.logs });
+  const replay = await VerifyingLogReplay.of({ disk, snapshots: directories.snapshots, logs: directories.logs });
   const { state } = await checkDataDirectory({ disk, directories, onWarning, state: replay });
   return replay.verdict(state).unresolved?.zxid;
 }

@@ -21,7 +21,7 @@ export const GetEventsRequest = record({
 export type GetEventsRequest = Infer<typeof GetEventsRequest>;
 
 /** What follows the events of a page. */
-export const ReplayStatus = {
+export const WatchReplayStatus = {
   /** Nothing: the client has every event up to the zxid in the reply header. */
   done: 0,
   /** Another page, which starts at `nextZxid` and `nextChange`. */
@@ -29,13 +29,13 @@ export const ReplayStatus = {
   /** Events that the server no longer has, or that the client may no longer see. */
   gap: 2,
 } as const;
-export type ReplayStatus = (typeof ReplayStatus)[keyof typeof ReplayStatus];
+export type WatchReplayStatus = (typeof WatchReplayStatus)[keyof typeof WatchReplayStatus];
 
 /** `type` is an EventType. */
 export const ReplayedEvent = record({ zxid: number, type: int, path: ustring });
 export type ReplayedEvent = Infer<typeof ReplayedEvent>;
 
-/** `status` is a ReplayStatus. */
+/** `status` is a WatchReplayStatus. */
 export const GetEventsResponse = record({
   status: int,
   nextZxid: number,

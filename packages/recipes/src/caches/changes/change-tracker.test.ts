@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeEvent } from "@vivarium/client";
-import { ChangeTracker, type NodeZxids, ReplayPosition } from "./change-tracker.ts";
+import { ChangeTracker, type NodeZxids, WatchReplayPosition } from "./change-tracker.ts";
 import type { NodeChange } from "./differences.ts";
 
 /** A small seeded random number generator, so that failures are reproducible. */
@@ -107,7 +107,7 @@ const PARTIAL_TRANSACTIONS = [
 
 for (const [reported, state, expected] of PARTIAL_TRANSACTIONS) {
   test(`a scan with ${JSON.stringify(state)} does not repeat the replayed events ${reported}`, () => {
-    const position = new ReplayPosition(3);
+    const position = new WatchReplayPosition(3);
     position.observe({ type: "dataChanged", path: "/r", zxid: 4 });
     for (const type of reported) position.observe({ type, path: "/r/a", zxid: 5 });
     const scan = new Map([

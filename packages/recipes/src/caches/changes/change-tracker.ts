@@ -91,10 +91,10 @@ export class ChangeTracker {
 }
 
 /**
- * Follows a stream that resumed by replay, and so has no scan to compare with. It remembers only how far the reported
+ * Follows a stream that resumed by watch replay, and so has no scan to compare with. It remembers only how far the reported
  * changes reach, so that a scan after a gap can continue from there.
  */
-export class ReplayPosition {
+export class WatchReplayPosition {
   /** All changes up to this zxid have been reported. */
   #completeZxid: number;
   /** The latest transaction that was reported at least in part, and the last change that it made to each path. */

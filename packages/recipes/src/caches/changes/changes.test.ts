@@ -22,7 +22,7 @@ function collect(source: AsyncIterable<ChangeEvent>): { received: ChangeEvent[];
 }
 
 recipeTest(
-  "without replay, changes are reported live, and those missed during a disconnection are detected afterwards",
+  "without watch replay, changes are reported live, and those missed during a disconnection are detected afterwards",
   async ({ server, zk, connect, advance }) => {
     await zk.create("/c");
     for (const name of ["kept", "set", "gone", "again"]) await zk.create(`/c/${name}`);
@@ -92,7 +92,7 @@ const ROOT_CHANGES = {
 
 for (const [change, expected] of Object.entries(ROOT_CHANGES)) {
   recipeTest(
-    `without replay, resuming reports a gap if the root was ${change}`,
+    `without watch replay, resuming reports a gap if the root was ${change}`,
     async ({ zk, advance }) => {
       const { stat } = await zk.create("/c/a", null, { makeParents: true });
       await zk.deleteSubtree("/c");
@@ -106,7 +106,7 @@ for (const [change, expected] of Object.entries(ROOT_CHANGES)) {
 }
 
 recipeTest(
-  "without replay, resuming reports a deletion at any moment of the scan",
+  "without watch replay, resuming reports a deletion at any moment of the scan",
   async ({ server, zk, advance }) => {
     await zk.create("/c");
     for (let roundTrips = 0; roundTrips < 6; roundTrips++) {

@@ -12,7 +12,7 @@ import { awaitCleanUpBriefly } from "../../core/clean-up.ts";
 import { isMarker } from "../../core/markers.ts";
 import { checkChroot } from "../../core/parents.ts";
 import { addPersistentWatch, throwWatchLost } from "../persistent-watch.ts";
-import { type ChangeGap, ChangeTracker, ReplayPosition } from "./change-tracker.ts";
+import { type ChangeGap, ChangeTracker, WatchReplayPosition } from "./change-tracker.ts";
 import { type CaughtUp, Checkpoints } from "./checkpoints.ts";
 import type { NodeChange } from "./differences.ts";
 import { scanSubtree } from "./scan.ts";
@@ -38,7 +38,7 @@ const OPTIONS: OptionNames<ChangesOptions> = { ...WAIT_OPTIONS, since: true };
  * (ZOOKEEPER-4698), and Vivarium's history is limited. This function then scans the subtree and compares it with what it
  * has already reported. Changes that cannot be reconstructed are reported as a `gap`.
  *
- * A `caughtUp` event gives the position from which to resume. It follows the initial replay and each scan, and then
+ * A `caughtUp` event gives the position from which to resume. It follows the initial watch replay and each scan, and then
  * comes about once a second between changes, and five seconds after the last one.
  *
  * During an outage it waits for a connection. The iteration ends when `signal` is aborted, the loop exits, or the client
@@ -96,10 +96,10 @@ async function* follow(
 ): AsyncGenerator<ChangeEvent, void, undefined> {
   const { path } = watch;
   const tracker = new ChangeTracker();
-  let position: ReplayPosition | undefined;
+  let position: WatchReplayPosition | undefined;
   if (since !== undefined && since > 0) {
-    position = new ReplayPosition(since);
-    yield* followReplay(zk, watch, deadline, position);
+    position = new WatchReplayPosition(since);
+    yield* followWatchReplay(zk, watch, deadline, position);
     if (watch.closed) return;
   }
   let next = nextEvent(watch);
@@ -137,11 +137,11 @@ async function* follow(
 }
 
 /** Yields replayed and then live changes, without a scan, until the watch reports a gap or is closed. */
-async function* followReplay(
+async function* followWatchReplay(
   zk: ZooKeeper,
   watch: Watch,
   deadline: Deadline,
-  position: ReplayPosition,
+  position: WatchReplayPosition,
 ): AsyncGenerator<ChangeEvent, void, undefined> {
   let caughtUpZxid: number | undefined = zk.session.lastZxid ?? 0;
   // The response also proves that all events up to `caughtUpZxid` have arrived.

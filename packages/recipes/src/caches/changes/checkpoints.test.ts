@@ -5,7 +5,7 @@ import { type ChangeEvent, changes } from "../index.ts";
 
 const STARTS = {
   "after a scan": { resumes: false, settings: {} },
-  "after a replay": { resumes: true, settings: {} },
+  "after a watch replay": { resumes: true, settings: {} },
   "without extensions": { resumes: true, settings: { extensionsEnabled: false } },
 };
 

@@ -262,7 +262,7 @@ export class LearnerStreams {
   }
 
   /**
-   * Pauses or resumes reading from non-voting peers, which throttles the requests that they forward. Voters are never
+   * Pauses or unpauses reading from non-voting peers, which throttles the requests that they forward. Voters are never
    * paused, because their ACKs free the memory.
    */
   throttleNonVoters(isThrottled: boolean): void {
@@ -273,7 +273,7 @@ export class LearnerStreams {
         this.#paused.add(link);
         stream.pause();
       } else if (this.#paused.delete(link)) {
-        stream.resume();
+        stream.unpause();
       }
     }
   }

@@ -51,6 +51,6 @@ export class LearnerFlow {
     if (isPaused === this.#isPaused) return;
     this.#isPaused = isPaused;
     if (isPaused) stream.pause();
-    else stream.resume();
+    else stream.unpause();
   }
 }

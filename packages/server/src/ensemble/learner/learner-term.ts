@@ -351,7 +351,7 @@ export class LearnerTerm implements Term {
       case "serve":
         return this.#serve(output.epoch);
       case "yield":
-        return peer.environment.clock.defer(() => this.#driver.input({ type: "resumed" }));
+        return peer.environment.clock.defer(() => this.#driver.input({ type: "continued" }));
       case "answerPing":
         return this.#respondToPing(output.zxid);
       case "revalidated":

@@ -94,7 +94,7 @@ export class ServingLearner {
     const server = servers.forTerm(machine.epoch, this.#sessions, {
       writeWindowBytes: limits.writeWindowBytes,
       hasCapableLeader: this.#hasCapableLeader,
-      // An observer master and its observers are one owner, so the leader would accept a replay after a move between them.
+      // An observer master and its observers are one owner, so the leader would accept a request replay after a move between them.
       replaysWrites: config.connectionHoldMs > 0 && settings.observerMasterPort === undefined,
     });
     this.server = server;

@@ -9,7 +9,7 @@ const session: TxnBody = { type: OpCode.createSession, timeOut: 1 };
 /**
  * Replays transactions whose digests are right (+), wrong (-), absent (0), or wrong on an error record (e). Between
  * them, a log file starts (|), an epoch starts that may follow a gap (/), an alarm opens (!), or one is closed (=).
- * The replay may start from a fuzzy snapshot that ends (s) with a digest that the tree does not have.
+ * The log replay may start from a fuzzy snapshot that ends (s) with a digest that the tree does not have.
  * @returns the numbers of unresolved mismatches and of wrong digests, and whether there may be a gap
  */
 function replay(history: string): [unresolved: number, wrongDigests: number, isGap: boolean] {

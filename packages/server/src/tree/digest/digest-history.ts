@@ -23,7 +23,7 @@ export type DigestMismatch = (zxid: Zxid, expected: bigint, actual: bigint) => v
  * Compares the tree with the digests in transactions and snapshots, and records a sample of its digests for the
  * four-letter word `hash`. It reports a mismatch to the tree's owner, which decides how to react.
  *
- * A snapshot is fuzzy: until replay reaches the zxid of the snapshot's digest, the tree matches no transaction's
+ * A snapshot is fuzzy: until log replay reaches the zxid of the snapshot's digest, the tree matches no transaction's
  * digest, and nothing is compared. A snapshot from a leader has no digest. Comparison then resumes at the first
  * transaction whose digest matches, or when the caller calls {@link markConsistent}.
  *
@@ -76,7 +76,7 @@ export class DigestHistory {
   }
 
   /**
-   * The digest of the loaded snapshot, until replay reaches its zxid. Until then the tree may contain later changes, so
+   * The digest of the loaded snapshot, until log replay reaches its zxid. Until then the tree may contain later changes, so
    * a new snapshot is fuzzy up to the same zxid.
    */
   get awaited(): ZxidDigest | undefined {
@@ -113,7 +113,7 @@ export class DigestHistory {
   }
 
   /**
-   * Registers the digest of a newly loaded snapshot, to be compared when replay reaches its zxid (possibly
+   * Registers the digest of a newly loaded snapshot, to be compared when log replay reaches its zxid (possibly
    * immediately).
    */
   expect(snapshotDigest: ZxidDigest, lastProcessedZxid: Zxid): void {
@@ -133,7 +133,7 @@ export class DigestHistory {
   #check(zxid: Zxid, digest: TxnDigest | null): void {
     const txnDigest = digest !== null && digest.version === DIGEST_VERSION ? digest : undefined;
     if (this.#snapshotDigest !== undefined) {
-      // Copied, because the replay reuses the object.
+      // Copied, because the log replay reuses the object.
       if (txnDigest !== undefined) this.#loggedDigest = { ...txnDigest };
       this.#compareSnapshot(zxid);
       return;

@@ -31,7 +31,7 @@ export interface DigestEvidence {
   readonly canBeConfirmed?: boolean;
 }
 
-/** What the mismatches of a replay prove. */
+/** What the mismatches of a log replay prove. */
 export interface MismatchVerdict {
   /** The first mismatch for which the tree may be wrong; null if the tree is right. */
   readonly unresolved: Mismatch | null;
@@ -39,7 +39,7 @@ export interface MismatchVerdict {
   readonly unresolvedCount: number;
   /** The number of wrong digests that were logged for correct transactions. */
   readonly wrongDigestCount: number;
-  /** The first zxid after a gap that the replay may have crossed. */
+  /** The first zxid after a gap that the log replay may have crossed. */
   readonly gapBefore: Zxid | undefined;
 }
 
@@ -51,13 +51,13 @@ export interface MismatchVerdict {
  *    match must be in the same epoch and the same log file: a standalone server that restarts keeps its epoch, but
  *    starts a new file. It must also have been logged before the alarm opened, because a leader with a wrong tree logs
  *    digests that match that tree.
- * 2. The mismatches before a tree with which an alarm was closed are resolved, if the replay rebuilds that very tree.
+ * 2. The mismatches before a tree with which an alarm was closed are resolved, if the log replay rebuilds that very tree.
  *    `DigestHistory` drops them.
  * 3. Every other mismatch is unresolved. If the digests stop matching at the start of an epoch, the end of the previous
  *    epoch may be missing. That is not certain, because the new leader's tree may have been the wrong one. A single
  *    mismatch may be one wrong digest, so it suggests a gap only if other members can confirm the tree.
  *
- * @param runs the mismatches of the replay: `tree.digests.mismatchRuns`
+ * @param runs the mismatches of the log replay: `tree.digests.mismatchRuns`
  * @param boundaries the first transactions of epochs for which nothing else shows that the previous epoch is complete
  */
 export function judgeMismatches(

@@ -1,4 +1,4 @@
-/** Differential tests: the replay fast path and batched loading must build the same tree as `DataTree.apply`. */
+/** Differential tests: the log replay fast path and batched loading must build the same tree as `DataTree.apply`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ProtocolError, Reader, Writer } from "@vivarium/core/jute";
@@ -64,7 +64,7 @@ function describeNodes({ nodes, acls, owned }: DataTree) {
 function replay(load: (options: DataTreeOptions) => DataTree, entries: Uint8Array[], isFast: boolean) {
   const mismatches: unknown[] = [];
   const tree = load({ ...OPTIONS, onDigestMismatch: (...mismatch) => mismatches.push(mismatch) });
-  const fastPath = isFast ? tree.replayFastPath() : null;
+  const fastPath = isFast ? tree.logReplayFastPath() : null;
   let fastCount = 0;
   for (const entry of entries) {
     // Recovery reuses a buffer, in which other records surround the entry.

@@ -119,7 +119,7 @@ export class SnapshotWalk implements SnapshotSource {
 
   digest(): ZxidDigest | null {
     if (!this.#tree.digestEnabled) return null;
-    // Zeros mean "no digest". Replay could never match the digest of an inconsistent state.
+    // Zeros mean "no digest". Log replay could never match the digest of an inconsistent state.
     if (this.#tree.digests.mayBeInconsistent) return { zxid: 0, treeDigest: 0n };
     const { awaited } = this.#tree.digests;
     return awaited ?? { zxid: this.#tree.lastProcessedZxid, treeDigest: this.#tree.digest() };

@@ -128,7 +128,7 @@ export class NodeChanges {
   }
 
   /**
-   * Updates a parent after a child is created. Its cversion never decreases, because during replay it may already
+   * Updates a parent after a child is created. Its cversion never decreases, because during log replay it may already
    * include later creates.
    */
   childCreated(parent: NodeId, parentCVersion: number, zxid: number, digest?: number): void {

@@ -38,7 +38,7 @@ import { extendHash } from "./path-index.ts";
 
 export interface TxnResult {
   /**
-   * An ErrorCode. A live transaction reports only the error that it carries; replay can also report NONODE and
+   * An ErrorCode. A live transaction reports only the error that it carries; log replay can also report NONODE and
    * NODEEXISTS.
    */
   err: number;
@@ -72,7 +72,7 @@ const STATS_PER_BUFFER = 64;
  * Changes znodes together with everything that depends on them: parent counters, ACL reference counts, owner lists,
  * quotas, snapshot walks and watches. DataTree interprets transactions and calls this class.
  *
- * Replay on top of a fuzzy snapshot can find nodes that already exist or are already deleted. The result then reports
+ * Log replay on top of a fuzzy snapshot can find nodes that already exist or are already deleted. The result then reports
  * NODEEXISTS or NONODE, but the tree still converges to the state that the transactions describe.
  *
  * @see Apache's DataTree.processTxn
@@ -135,7 +135,7 @@ export class Znodes {
     const existing = hints === undefined ? nodes.find(this.#path, 0, pathEnd, hashState) : NONE;
     if (existing !== NONE) {
       // Move the node to the end to restore creation order. The snapshot may hold a later node of the same name, or
-      // replay may have moved its siblings behind it. Skip this during a walk, which would otherwise visit the node
+      // log replay may have moved its siblings behind it. Skip this during a walk, which would otherwise visit the node
       // twice.
       if (this.walks.size === 0) this.#changes.moveToEnd(existing);
       this.#replaceAcl(existing, aclId, nodes.aversion(existing));
@@ -232,7 +232,7 @@ export class Znodes {
   }
 
   /**
-   * Removes all descendants of a node. A deleted node can have children only during replay: they were created later,
+   * Removes all descendants of a node. A deleted node can have children only during log replay: they were created later,
    * and the transactions that recreate them are still to be replayed.
    */
   removeDescendants(node: NodeId): void {

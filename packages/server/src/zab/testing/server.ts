@@ -469,7 +469,7 @@ export class TestServer {
         this.#masterStep({ ...output, type: "committed" });
         return this.#activateMembership(output);
       case "yield":
-        this.diskWork.push(() => this.learnerStep({ type: "resumed" }));
+        this.diskWork.push(() => this.learnerStep({ type: "continued" }));
         return;
       case "answerPing":
         return world.toLeader(id, quorumPacket(QuorumPacketType.PING, output.zxid, new Uint8Array(0)));

@@ -191,7 +191,7 @@ export const MUTANTS: readonly Mutant[] = [
     plan: only(["lostReplies"]),
     fails: /a read sees no later write/,
   },
-  // --- The client's replay
+  // --- The client's watch replay
   {
     bug: "the client takes a transaction's first event for its last",
     mutations: [{ file: POSITION, from: "this.zxid = zxid - 1", expression: "zxid - 1", to: "zxid" }],
@@ -214,7 +214,7 @@ export const MUTANTS: readonly Mutant[] = [
     fails: WRONG_EVENTS,
   },
   {
-    bug: "the client reports no gap when the replay fails",
+    bug: "the client reports no gap when the watch replay fails",
     mutations: [
       { file: "client/extensions/watch-replay.ts", from: "position.zxid !== progress.latestZxid", to: "false" },
     ],

@@ -10,7 +10,7 @@ const MIN_UNIT_BYTES = 16 << 20;
 const SERVER = { burst: 16, perSecond: 4 } as const;
 const CONNECTION = { burst: 10, perSecond: 1 } as const;
 
-/** A replay of this much history is always served, because it is cheaper than the reload that follows a gap. */
+/** A watch replay of this much history is always served, because it is cheaper than the reload that follows a gap. */
 const FREE_BYTES = 16 << 10;
 
 interface Account {
@@ -22,10 +22,10 @@ interface Account {
 /**
  * Limits the work that a server spends on watch replay over time. Work is measured in bytes of skipped records.
  *
- * A replay pays for its whole scan at its first page. Otherwise clients that reconnect together would spend the budget
+ * A watch replay pays for its whole scan at its first page. Otherwise clients that reconnect together would spend the budget
  * on their first pages, and none would finish.
  */
-export class ReplayBudget {
+export class WatchReplayBudget {
   readonly #unitBytes: number;
   readonly #nowMs: () => number;
   readonly #server: TokenBucket;
@@ -38,7 +38,7 @@ export class ReplayBudget {
     this.#server = this.#newBucket(SERVER, nowMs());
   }
 
-  /** Whether a connection may read a page of a replay that has `remainingBytes` of history left to scan. */
+  /** Whether a connection may read a page of a watch replay that has `remainingBytes` of history left to scan. */
   admit(connection: object, remainingBytes: number): boolean {
     const nowMs = this.#nowMs();
     const account = this.#accounts.get(connection) ?? { bucket: this.#newBucket(CONNECTION, nowMs), prepaid: 0 };

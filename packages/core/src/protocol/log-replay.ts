@@ -6,7 +6,7 @@ import { TXN_DIGEST_BYTES, TXN_HEADER_BYTES, type TxnDigest } from "./txn.ts";
 import type { Zxid } from "./zxid.ts";
 
 /** Applies common transactions to a state directly from their log entries. */
-export interface ReplayFastPath {
+export interface LogReplayFastPath {
   /**
    * A hint that a later transaction uses the path `bytes[start, end)`. The bytes are not verified yet.
    * @returns false if the state is still too small to benefit from hints

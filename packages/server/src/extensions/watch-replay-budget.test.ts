@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ReplayBudget } from "./replay-budget.ts";
+import { WatchReplayBudget } from "./watch-replay-budget.ts";
 
 const MIB = 1 << 20;
 
@@ -9,7 +9,7 @@ for (const [historyBytes, finishing] of [
   [32 * MIB, 128],
 ] as const) {
   test(`with a history of ${historyBytes} bytes, ${finishing} of 1,000 interleaved replays finish, and the others cost nothing`, () => {
-    const budget = new ReplayBudget(historyBytes, () => 0);
+    const budget = new WatchReplayBudget(historyBytes, () => 0);
     let connections = Array.from({ length: 1000 }, () => ({}));
     for (let pagesLeft = 4; pagesLeft > 0; pagesLeft--) {
       connections = connections.filter((connection) => budget.admit(connection, pagesLeft * MIB));
@@ -21,7 +21,7 @@ for (const [historyBytes, finishing] of [
 
 test("free replays do not keep the budget from refilling", () => {
   let nowMs = 0;
-  const budget = new ReplayBudget(0, () => nowMs);
+  const budget = new WatchReplayBudget(0, () => nowMs);
   while (budget.admit({}, MIB));
   const greedy = {};
   for (let left = 1000; left > 0; left--) if (budget.admit(greedy, 1000)) budget.charge(greedy, MIB);
