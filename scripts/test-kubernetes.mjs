@@ -19,6 +19,7 @@ const { values } = parseArgs({
     "current-context": { type: "boolean" },
     image: { type: "string" },
     "s3-image": { type: "string" },
+    "apache-image": { type: "string" },
     only: { type: "string" },
     leader: { type: "string" },
     jobs: { type: "string", default: "2" },
@@ -39,6 +40,7 @@ if (values.help) {
   --current-context  Use the cluster of the current kubeconfig. Each scenario creates and deletes a namespace.
   --image IMAGE      The image to test. Default with --local: build the Dockerfile.
   --s3-image IMAGE   The SeaweedFS image. Default: the official one, or with --local one from conda-forge.
+  --apache-image IMAGE  The Apache ZooKeeper image. Default: the official one, or with --local one with Maven's jars.
   --only A,B         Run only these scenarios: ${names.join(", ")}
   --leader CHOICE    Measure only with the "highest" or the "lowest" pod as leader. Default: both.
   --jobs N           How many scenarios measure pauses at a time. Default: 2.
@@ -79,6 +81,8 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => interruptio
 
 const image = values.image ?? "vivarium:test";
 const s3Image = values["s3-image"] ?? (isLocal ? "localhost/seaweedfs:local" : "docker.io/chrislusf/seaweedfs:4.18");
+const apacheImage =
+  values["apache-image"] ?? (isLocal ? "localhost/zookeeper:local" : "docker.io/library/zookeeper:3.9");
 if (isLocal) {
   if (spawnSync(LOCAL_SCRIPT, ["run", "true"]).status !== 0) {
     local("up");
@@ -86,6 +90,11 @@ if (isLocal) {
   }
   if (values.image === undefined) local("build", root, image);
   if (values["s3-image"] === undefined && only.includes("backup-s3")) local("seaweedfs");
+  if (values["apache-image"] === undefined && only.includes("bitnami")) {
+    const { apacheHome, javaClasspath } = await import("../tests/interop/lib/dist/apache.js");
+    await javaClasspath();
+    local("apache", join(apacheHome(), "lib"));
+  }
   local("volumes", String(LOCAL_VOLUMES));
 }
 
@@ -111,7 +120,7 @@ const chart = join(mkdtempSync(join(logFolder, "chart-")), "helm");
 cpSync(join(root, "deploy", "helm"), chart, { recursive: true });
 
 const results = await runScenarios({
-  environment: { cluster, chart, image, s3Image, agentFile },
+  environment: { cluster, chart, image, s3Image, apacheImage, agentFile },
   // The pauses mean little without the DNS cache, so it is verified whenever they are measured.
   scenarios: SCENARIOS.filter(
     ({ name }) =>

@@ -29,6 +29,12 @@ storage:
 # Takes over the volumes of an existing ensemble with this number of voters, on the first install.
 adoptServers: 0
 
+# Uses the volume layout, the claim names and the pod names of Bitnami's chart; see docs/operations/bitnami.md.
+bitnami:
+  # It cannot change after the install.
+  enabled: false
+  minServerId: 1
+
 # memoryLimit defaults to 90 % of this limit. Up to 60 % of that is reserved for buffers and garbage; see docs/internals/memory.md.
 # Connections and watches also borrow what the tree does not use. Leave enough for the clients of a failed member.
 resources:

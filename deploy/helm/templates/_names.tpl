@@ -17,6 +17,20 @@ of a StatefulSet to 52, and the observers add a suffix of 9. Other release names
 {{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/* The last part of the headless Service's name. Clients and certificates may have the pods' names under Bitnami's chart. */}}
+{{- define "vivarium.membersSuffix" -}}
+{{ ternary "headless" "members" .Values.bitnami.enabled }}
+{{- end }}
+
+{{- define "vivarium.membersService" -}}
+{{ include "vivarium.name" . }}-{{ include "vivarium.membersSuffix" . }}
+{{- end }}
+
+{{/* The name of the log volume, with which the names of its claims start. */}}
+{{- define "vivarium.logVolume" -}}
+{{ ternary "data-log" "datalog" .Values.bitnami.enabled }}
+{{- end }}
+
 {{- define "vivarium.authSecret" -}}
 {{ .Values.auth.existingSecret | default (printf "%s-auth" (include "vivarium.name" .)) }}
 {{- end }}

@@ -31,6 +31,10 @@ resources:
   value: {{ .Release.Namespace | quote }}
 - name: VIVARIUM_CLUSTER_DOMAIN
   value: {{ .Values.clusterDomain | quote }}
+{{- if .Values.bitnami.enabled }}
+- name: VIVARIUM_MEMBERS_SERVICE
+  value: {{ include "vivarium.membersService" . | quote }}
+{{- end }}
 {{- end }}
 
 {{/* The superuser's credentials. Arguments: root, optional. */}}
@@ -126,7 +130,7 @@ The next two helpers take a list of Secrets. Each entry has a volume name, a pat
 {{- $name := include "vivarium.name" .root }}
 {{- $scheme := ternary "http" "https" (empty .root.Values.tls.quorum.secretName) }}
 {{- $port := (include "vivarium.ports" .root | fromJson).admin }}
-{{- printf "%s://%s-%d.%s-members.%s:%s" $scheme $name .ordinal $name (include "vivarium.domain" .root) $port }}
+{{- printf "%s://%s-%d.%s.%s:%s" $scheme $name .ordinal (include "vivarium.membersService" .root) (include "vivarium.domain" .root) $port }}
 {{- end }}
 
 {{/* The metadata of a Job's pod. Its labels match neither a Service nor a PodDisruptionBudget. Arguments: root, component. */}}

@@ -51,6 +51,9 @@ spec:
         {{- with $values.adoptServers }}
         - --adopt-servers={{ int . }}
         {{- end }}
+        {{- if $values.bitnami.enabled }}
+        - --bitnami-first-id={{ int $values.bitnami.minServerId }}
+        {{- end }}
         {{- /* An observer restores nothing, but must not record the cluster of its old volume in place of a restore. */}}
         {{- with $values.restore.from }}
         - {{ print "--restore-from=" (ternary . (clean (print "/restore/" .)) (hasPrefix "s3://" .)) | quote }}
@@ -170,8 +173,11 @@ spec:
 {{- define "vivarium.serverMounts" -}}
 - name: data
   mountPath: /data
+  {{- if .Values.bitnami.enabled }}
+  subPath: data
+  {{- end }}
 {{- if .Values.storage.log.enabled }}
-- name: datalog
+- name: {{ include "vivarium.logVolume" . }}
   mountPath: /datalog
 {{- end }}
 - name: run

@@ -19,7 +19,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "vivarium.metadata" (dict "root" . "component" "members" "suffix" "members") | nindent 2 }}
+  {{- include "vivarium.metadata" (dict "root" . "component" "members" "suffix" (include "vivarium.membersSuffix" .)) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

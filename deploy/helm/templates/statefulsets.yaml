@@ -1,6 +1,6 @@
 {{- $volumes := dict "data" .Values.storage }}
 {{- if .Values.storage.log.enabled }}
-{{- $_ := set $volumes "datalog" .Values.storage.log }}
+{{- $_ := set $volumes (include "vivarium.logVolume" .) .Values.storage.log }}
 {{- end }}
 {{- $voters := dict "root" . "component" "voter" "replicas" .Values.servers }}
 {{- $observers := dict "root" . "component" "observer" "suffix" "observer" "replicas" .Values.observers }}
@@ -12,7 +12,7 @@ kind: StatefulSet
 metadata:
   {{- include "vivarium.metadata" $set | nindent 2 }}
 spec:
-  serviceName: {{ include "vivarium.name" $ }}-members
+  serviceName: {{ include "vivarium.membersService" $ }}
   replicas: {{ int $set.replicas }}
   # Start all pods at once, because none is ready without a quorum. Updates still replace one pod at a time.
   podManagementPolicy: Parallel

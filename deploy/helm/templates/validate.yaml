@@ -137,6 +137,9 @@ Kubernetes refuses these changes to a StatefulSet, but only after Helm has chang
   {{- if not (hasKey .spec.selector.matchLabels "app.kubernetes.io/component") }}
     {{- fail (printf "the StatefulSet %s is from a chart with static membership; see \"Take over existing volumes\" in docs/operations/kubernetes.md" $name) }}
   {{- end }}
+  {{- if ne .spec.serviceName (include "vivarium.membersService" $) }}
+    {{- fail (printf "the StatefulSet %s has the headless Service %s, and bitnami.enabled cannot change after the install; see docs/operations/bitnami.md" $name .spec.serviceName) }}
+  {{- end }}
   {{- if ne (len .spec.volumeClaimTemplates) (ternary 2 1 $.Values.storage.log.enabled) }}
     {{- fail "storage.log.enabled cannot change after the install; restore a backup into a new release instead" }}
   {{- end }}

@@ -13,6 +13,7 @@ export interface Environment {
   readonly chart: string;
   readonly image: string;
   readonly s3Image: string;
+  readonly apacheImage: string;
   /** The path of the agent's bundle. */
   readonly agentFile: string;
 }

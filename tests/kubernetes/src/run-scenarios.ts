@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { type Environment, Namespace } from "./namespace.ts";
 import type { LeaderChoice, ScenarioResult } from "./results.ts";
 import { backupToS3, backupToVolume } from "./scenarios/backup.ts";
+import { bitnami } from "./scenarios/bitnami.ts";
 import { certificates } from "./scenarios/certificates.ts";
 import { consoleWithoutTls, consoleWithTls } from "./scenarios/console.ts";
 import { dnsCache } from "./scenarios/dns-cache.ts";
@@ -28,6 +29,7 @@ export const SCENARIOS: readonly Scenario[] = [
   certificates,
   killedWhileScaling,
   memory,
+  bitnami,
   noPodReady,
   oldVolume,
   quorumLost,

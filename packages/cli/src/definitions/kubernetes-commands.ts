@@ -9,6 +9,9 @@ const releaseOptions = () => [
   new Option("--cluster-domain <domain>", "DNS domain of the Kubernetes cluster")
     .env("VIVARIUM_CLUSTER_DOMAIN")
     .default("cluster.local"),
+  new Option("--members-service <name>", "Name of the headless Service (default: NAME-members)").env(
+    "VIVARIUM_MEMBERS_SERVICE",
+  ),
   // Tests run the pods as processes on loopback addresses.
   new Option("--host-template <host>", "Host of each pod, with {id} for its server ID").hideHelp(),
   integerOption("--quorum-port <port>", "Quorum port", 1, 65_535).default(2888).hideHelp(),
@@ -59,6 +62,7 @@ function definePodCommands(kubernetes: LazyCommand): void {
       new Option("--restore-backup <name>", "Restore this backup instead of the newest"),
       new Option("--restore-key-file <file>", "File with the encryption key of the backups"),
       integerOption("--adopt-servers <n>", "Take over the existing data of an ensemble with this many voters", 0, 100),
+      integerOption("--bitnami-first-id <id>", "The volumes are from Bitnami's chart, with this minServerId", 0, 255),
       integerOption("--wait <seconds>", "Time to wait for other pods before failing", 0, 86_400).default(120),
       ...apiOptions(),
       root(),

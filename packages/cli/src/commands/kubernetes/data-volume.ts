@@ -101,6 +101,7 @@ export class DataVolume {
     return {
       kind: "data",
       myid: (await this.#readText(join(dataDir, "myid")))?.trim() || undefined,
+      hasLogs: await this.#hasLogFiles(),
       clusterId,
       record,
       isOnlyVoter: isAlone,
@@ -260,6 +261,10 @@ export class DataVolume {
 
   async #namesIn(directory: string): Promise<string[]> {
     return (await unlessMissing(this.#disk.readDirectory(directory))) ?? [];
+  }
+
+  async #hasLogFiles(): Promise<boolean> {
+    return (await this.#namesIn(this.#directories.logs)).some((name) => DATA_FILE.test(name) && name.startsWith("log"));
   }
 
   async #hasDataFiles(directory: string): Promise<boolean> {

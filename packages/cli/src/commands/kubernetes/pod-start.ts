@@ -16,7 +16,7 @@ const FIRST_LOOKUP_DELAY_MS = 10_000;
 
 export interface PodStartOptions {
   /** What the pod's command line says. */
-  readonly pod: Pick<Situation, "release" | "id" | "adoptServers" | "restore">;
+  readonly pod: Pick<Situation, "release" | "id" | "adoptServers" | "bitnamiFirstId" | "restore">;
   readonly volume: DataVolume;
   readonly api: ObjectStore;
   readonly clock: Pick<Clock, "monotonicMs">;

@@ -82,8 +82,9 @@ class Preparation {
       source,
     });
     const adoptServers = line.has("adopt-servers") ? line.number("adopt-servers") : undefined;
+    const bitnamiFirstId = line.has("bitnami-first-id") ? line.number("bitnami-first-id") : undefined;
     this.#start = new PodStart({
-      pod: { release: this.#release, id, adoptServers, restore: describeRestore(line) },
+      pod: { release: this.#release, id, adoptServers, bitnamiFirstId, restore: describeRestore(line) },
       volume: this.#volume,
       api: this.#api,
       clock: { monotonicMs: () => terminal.nowMs() },

@@ -12,6 +12,8 @@ export interface Release {
   readonly name: string;
   readonly namespace: string;
   readonly clusterDomain: string;
+  /** The name of the headless Service. Default: NAME-members. */
+  readonly membersService?: string | undefined;
   readonly quorumPort: number;
   readonly electionPort: number;
   /** Replaces the pods' DNS names in tests. `{id}` stands for the server ID. */
@@ -24,6 +26,7 @@ export function readRelease(line: CommandLine): Release {
     name: line.value("name") ?? "",
     namespace: line.value("namespace") ?? "",
     clusterDomain: line.value("cluster-domain") ?? "",
+    membersService: line.value("members-service"),
     quorumPort: line.number("quorum-port"),
     electionPort: line.number("election-port"),
     hostTemplate: line.value("host-template"),
@@ -50,10 +53,10 @@ export function serverIdOf(release: Release, pod: string): number | undefined {
 
 /** The DNS name of the pod that runs server `id`, under the headless Service. */
 export function podHost(release: Release, id: number): string {
-  const { name, namespace, clusterDomain, hostTemplate } = release;
+  const { name, namespace, clusterDomain, hostTemplate, membersService = `${name}-members` } = release;
   return (
     hostTemplate?.replace("{id}", String(id)) ??
-    `${podName(release, id)}.${name}-members.${namespace}.svc.${clusterDomain}`
+    `${podName(release, id)}.${membersService}.${namespace}.svc.${clusterDomain}`
   );
 }
 

@@ -21,6 +21,8 @@ const data = (changes: Partial<Extract<Volume, { kind: "data" }>> = {}): Volume 
   record: record("A"),
   ...changes,
 });
+const apache = (changes: Partial<Extract<Volume, { kind: "data" }>>) =>
+  data({ clusterId: undefined, record: undefined, hasLogs: true, ...changes });
 const staged = (clusterId: string, isCurrent = true): Volume => ({ kind: "empty", staged: { clusterId, isCurrent } });
 const ready = (id: number) => ({ id, isReady: true });
 const recoveredAs = (id: number) =>
@@ -55,7 +57,7 @@ const cases: [string, Partial<Situation>, RegExp][] = [
   ["staged data that lost the race is not used", { volume: staged("B"), state: state("A"), peer: ready(2) }, /^join A 2/],
   ["another pod reports its empty volume", { id: 2 }, /^report true/],
   ["another pod never bootstraps", { id: 2, state: state(undefined, [1, 2, 3]) }, /^wait waiting for zk-0/],
-  ["left-over logs prevent a bootstrap", { servers: 1, volume: { kind: "empty", hasLogs: true } }, /^wait .*datalog-zk-0/],
+  ["left-over logs prevent a bootstrap", { servers: 1, volume: { kind: "empty", hasLogs: true } }, /^wait .*log volume has transaction logs/],
   ["left-over logs are not reported as empty", { id: 2, volume: { kind: "empty", hasLogs: true } }, /^wait/],
   ["a ready pod proves a cluster whose recorded ID is lost", { peer: ready(2) }, /^record unknown/],
   ["an open port does not prove a cluster", { peer: { id: 2, isReady: false } }, /^wait/],
@@ -104,6 +106,16 @@ const cases: [string, Partial<Situation>, RegExp][] = [
 
   ["foreign data is not adopted by default", { volume: data({ record: undefined }) }, /^refuse .*set adoptServers/],
   ["foreign data beyond adoptServers", { id: 3, adoptServers: 2, volume: data({ myid: "3", record: undefined }) }, /^refuse .*it is 2/],
+  ["an adoption starts no empty cluster", { adoptServers: 3, state: state(undefined, [2, 3]) }, /^refuse .*data-zk-0 is empty/],
+  ["nor does it record staged data", { servers: 1, adoptServers: 1, volume: staged("A") }, /^refuse .*is empty/],
+  ["Bitnami's layout starts no empty cluster", { servers: 1, bitnamiFirstId: 1 }, /^refuse .*is empty/],
+  ["an empty pod waits for the adopted ones", { adoptServers: 3, state: state(undefined, [3]) }, /^wait/],
+  ["an empty pod joins the adopted ones", { adoptServers: 3, state: state("unknown"), peer: ready(2) }, /^join/],
+  ["Apache's data without logs", { adoptServers: 1, volume: apache({ hasLogs: false }) }, /^refuse .*no transaction log/],
+  ["Bitnami's IDs are replaced", { id: 2, adoptServers: 3, bitnamiFirstId: 10, volume: apache({ myid: "11" }), state: state("unknown") }, /^adopt unknown 3/],
+  ["an adoption that had replaced the ID is repeated", { id: 2, adoptServers: 3, bitnamiFirstId: 10, volume: apache({ myid: "2" }), state: state("unknown") }, /^adopt/],
+  ["another minServerId", { id: 2, adoptServers: 3, bitnamiFirstId: 1, volume: apache({ myid: "11" }) }, /^refuse .*bitnami.minServerId=10/],
+  ["Bitnami's ID on an adopted volume", { bitnamiFirstId: 2, volume: data({ myid: "2" }), state: state("A") }, /^refuse .*belongs to server 2/],
   ["adopted data is recorded first", { adoptServers: 3, volume: data({ record: undefined }) }, /^record A/],
   ["adoption needs the API server", { adoptServers: 3, volume: data({ record: undefined }), apiProblem }, /^wait/],
   ["the previous chart's data", { adoptServers: 3, volume: data({ record: undefined }), state: state("A") }, /^adopt A 3/],

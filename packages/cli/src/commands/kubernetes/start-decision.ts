@@ -11,6 +11,7 @@
  *   the volume before the ID is recorded, so a recorded ID without data always means that a volume was lost.
  * - No empty pod starts a server while no ID is recorded, and pod 0 records one only if every other voter pod has
  *   reported an empty volume. A release that lost its ConfigMap therefore never bootstraps beside existing data.
+ * - A release that is to take over existing volumes never bootstraps, because its claims may have the wrong names.
  * - An only voter needs no other pod, so nothing in the protocol stops an old copy of its volume. It starts only if
  *   the state says that no other pod has had a vote, or each pod that may have had one knows no later membership.
  *   Likewise, former voters that could form a quorum wait until the only voter confirms that it has removed them.
@@ -23,6 +24,7 @@ import { FIRST_OBSERVER_ID, onlyVoterKey, podHost, podName, type Release, stateN
 const UNKNOWN_CLUSTER = "unknown";
 
 const GUIDE = "docs/operations/kubernetes.md";
+const BITNAMI_GUIDE = "docs/operations/bitnami.md";
 
 /** The content of the release's state ConfigMap. */
 export interface ReleaseState {
@@ -64,6 +66,8 @@ interface EmptyVolume {
 interface VolumeWithData {
   readonly kind: "data";
   readonly myid: string | undefined;
+  /** Whether the directory of the transaction logs has any. */
+  readonly hasLogs?: boolean;
   /** Undefined for Apache ZooKeeper's data, and during a repair. */
   readonly clusterId: string | undefined;
   /** Undefined if `prepare` has never accepted this data. */
@@ -93,6 +97,8 @@ export interface Situation {
   /** The chart's value `servers`. */
   readonly servers: number;
   readonly adoptServers?: number | undefined;
+  /** The server ID of pod 0 under Bitnami's chart. Undefined unless the volumes have that chart's layout. */
+  readonly bitnamiFirstId?: number | undefined;
   /** The chart's values `restore.from`, `restore.at` and `restore.backup`, as one text. */
   readonly restore?: string | undefined;
   readonly volume: Volume;
@@ -150,7 +156,7 @@ export function nextStep(situation: Situation): Step {
   if (apiProblem === undefined && state.emptyIds.includes(id)) return { action: "report", isEmpty: false };
   if (volume.kind === "data") return stepWithData(situation, volume);
   return refuse(
-    `the volume has ZooKeeper data in an unexpected place, ${volume.path}. The snapshots and logs must be in version-2 at the top of the volume. ${holdAdvice(situation)} and move them there.`,
+    `the volume has ZooKeeper data in an unexpected place, ${volume.path}. The snapshots and logs must be in version-2 at the top of the volume. If it is from Bitnami's chart, see ${BITNAMI_GUIDE}. Otherwise: ${holdAdvice(situation)} and move them there.`,
   );
 }
 
@@ -181,7 +187,7 @@ function stepWithoutData(situation: Situation, volume: EmptyVolume): Step {
   if (peer?.isReady === true) return { action: "record", clusterId: UNKNOWN_CLUSTER, replaces: [] };
   if (volume.hasLogs === true) {
     return wait(
-      `the data volume is empty, but the log volume has transaction logs, so this release does not start a new cluster. If the logs are left over from an earlier release, delete PersistentVolumeClaim datalog-${podName(release, id)} and this pod. Otherwise start a pod that has its data.`,
+      `the data volume is empty, but the log volume has transaction logs, so this release does not start a new cluster. If the logs are left over from an earlier release, delete the PersistentVolumeClaim of that volume and this pod. Otherwise start a pod that has its data.`,
     );
   }
   if (id !== 1) {
@@ -193,6 +199,11 @@ function stepWithoutData(situation: Situation, volume: EmptyVolume): Step {
       `a new cluster starts only if all volumes are empty, and ${silentPods} did not report that yet. If such a pod is pending, \`kubectl describe pod\` shows why.`,
     );
   }
+  if ((situation.adoptServers ?? 0) > 0 || situation.bitnamiFirstId !== undefined) {
+    return refuse(
+      `this release is to take over existing volumes, but PersistentVolumeClaim data-${podName(release, id)} is empty, and so are those of the other voters. Compare the names in \`kubectl get pvc\` with fullnameOverride, and set bitnami.enabled only for that chart's volumes. To start a new cluster, install without adoptServers and bitnami.enabled.`,
+    );
+  }
   if (volume.staged?.isCurrent !== true) return { action: "stage" };
   const created = volume.staged.clusterId;
   return { action: "record", clusterId: created, replaces: [], restore: situation.restore, created };
@@ -200,15 +211,18 @@ function stepWithoutData(situation: Situation, volume: EmptyVolume): Step {
 
 function stepWithData(situation: Situation, volume: VolumeWithData): Step {
   const { release, id, state, apiProblem, restore, adoptServers = 0 } = situation;
-  const { record, myid } = volume;
-  if (myid !== undefined && myid !== String(id)) {
-    return refuse(
-      `the volume belongs to server ${myid}, but this pod is server ${id}. Attach the right volume. ${discardAdvice(situation)}`,
-    );
-  }
+  const { record } = volume;
+  const idProblem = serverIdProblem(situation, volume);
+  if (idProblem !== undefined) return refuse(idProblem);
   if (record === undefined && id > adoptServers) {
     return refuse(
       `the volume has data that this chart did not create, from an earlier chart or from Apache ZooKeeper. To take it over, set adoptServers to the number of voters that have such data${adoptServers > 0 ? ` (it is ${adoptServers}, but this pod is server ${id})` : ""}. ${discardAdvice(situation)}`,
+    );
+  }
+  // Apache ZooKeeper has no watermark, so a server would start from the snapshot without noticing the loss.
+  if (record === undefined && volume.clusterId === undefined && volume.hasLogs === false) {
+    return refuse(
+      "the volume has snapshots, but no transaction log was found, so the latest writes would be lost. Uninstall this release. Set storage.log.enabled if and only if the old servers had a separate log volume, and install it again. If the old server had no log, start it again and make one write first.",
     );
   }
   if (record !== undefined && record.host !== podHost(release, id)) {
@@ -271,6 +285,19 @@ function stepWithData(situation: Situation, volume: VolumeWithData): Step {
   return refuse(
     `the volume belongs to another cluster: its cluster ID is ${ownId}, but ConfigMap ${stateName(release)} has ${clusterId}. It may hold the only copy of some writes, and the ConfigMap may name an older cluster: see "Choose between two clusters" in ${GUIDE} first. ${discardAdvice(situation)}`,
   );
+}
+
+/** Explains why the volume's server ID does not fit this pod. An adoption replaces the ID from Bitnami's chart. */
+function serverIdProblem(situation: Situation, { myid, record }: VolumeWithData): string | undefined {
+  const { id, bitnamiFirstId } = situation;
+  if (myid === undefined || myid === String(id)) return undefined;
+  const finding = `the volume belongs to server ${myid}`;
+  if (bitnamiFirstId === undefined || record !== undefined) {
+    return `${finding}, but this pod is server ${id}. Attach the right volume. ${discardAdvice(situation)}`;
+  }
+  const ordinal = id - 1;
+  if (myid === String(bitnamiFirstId + ordinal)) return undefined;
+  return `${finding}, but this pod was server ${bitnamiFirstId + ordinal} under Bitnami's chart. If that is the right volume, set bitnami.minServerId=${Number(myid) - ordinal}.`;
 }
 
 /** Explains why a pod whose volume lists it as the only voter could form a second cluster; undefined if it cannot. */
