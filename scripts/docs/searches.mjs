@@ -49,6 +49,7 @@ const SEARCHES = {
   ],
   "operations/server": ["log rotation", "high CPU", "change log level", "heap size"],
   "operations/server#ports-to-open-in-a-firewall": ["which ports to open", "firewall"],
+  "operations/bitnami": ["Bitnami"],
   "operations/kubernetes": ["Kubernetes", "k8s", "Helm"],
   "operations/deploy": ["Docker", "systemd"],
   "operations/production-checklist": ["sizing", "hardware requirements", "clock skew", "NTP"],

@@ -72,6 +72,7 @@ export const fixtures = {
       { when: /^/, skip: `covered by ${threeServers}` },
     ],
   },
+  "docs/operations/bitnami.md": { rules: [{ when: /^(helm|kubectl) /, skip: "needs Kubernetes" }] },
   "docs/operations/kubernetes.md": { rules: [{ when: /^(helm|kubectl) /, skip: "needs Kubernetes" }] },
   "docs/operations/rolling-upgrade.md": { testedBy: threeServers },
   "docs/operations/monitoring.md": {

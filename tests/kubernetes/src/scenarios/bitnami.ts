@@ -66,7 +66,7 @@ export const bitnami: Scenario = {
       await release.upgrade(VALUES);
     });
     await release.waitForAgreement(3);
-    await namespace.kubectl("exec", `${NAME}-0`, "--", "vivarium", "doctor", `${NAME}:${CLIENT_PORT}`);
+    await vivarium(testbed, "doctor", `${NAME}:${CLIENT_PORT}`);
 
     testbed.progress("Replace a volume, and remove adoptServers");
     await release.upgrade({ adoptServers: 0 });
@@ -101,12 +101,16 @@ async function moveUnderLoad(testbed: Testbed, direction: string, move: () => Pr
   testbed.report(`The move ${direction} paused writes for ${pause} and lost none; ${sessions}.`);
 }
 
-/** Runs a shell command as the SASL user, on a pod's name under the headless Service. */
-function shell({ namespace }: Testbed, ...command: string[]): Promise<string> {
+/** Runs a command as the SASL user. */
+function vivarium({ namespace }: Testbed, command: string, ...args: string[]): Promise<string> {
+  const program = ["env", "VIVARIUM_PASSWORD=secret", "vivarium", command, "--user=bob"];
+  return namespace.kubectl("exec", "client", "--", ...program, ...args);
+}
+
+/** Runs a shell command on a pod's name under the headless Service. */
+function shell(testbed: Testbed, ...command: string[]): Promise<string> {
   const server = `${NAME}-0.${HEADLESS}:${CLIENT_PORT}`;
-  const options = ["--user=bob", "--waitforconnection", "--timeout=90000"];
-  const vivarium = ["env", "VIVARIUM_PASSWORD=secret", "vivarium", "shell", ...options, server];
-  return namespace.kubectl("exec", "client", "--", ...vivarium, ...command);
+  return vivarium(testbed, "shell", "--waitforconnection", "--timeout=90000", server, ...command);
 }
 
 /** Lists the checksum of every file on the volumes of the stopped ensemble. */
