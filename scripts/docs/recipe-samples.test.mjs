@@ -43,7 +43,7 @@ const SCENARIOS = {
   })),
   changes: [{ meanwhile: (zk) => zk.create("/products"), output: /created \/products\ncheckpoint \d+/ }],
   "cluster-job": [
-    { output: /(building the report for .*:00.000Z\n){2}/ },
+    { processes: 2, output: /^(building the report for .*[05]:00.000Z\n)(?!\1).*[05]:00.000Z\n/ },
     { output: /queued .*:00:00.000Z/, creates: "/queues/reports" },
   ],
   configuration: [

@@ -36,7 +36,7 @@ const SEARCHES = {
   "recipes/queue#cancel-a-job": ["cancel a job"],
   "recipes/queue": ["delayed jobs", "dead letter queue"],
   "recipes/queue#job-timeouts": ["job timeout"],
-  "recipes/cluster-job": ["cron job"],
+  "recipes/cluster-job": ["cron job", "cron expression", "croner"],
   "operations/high-availability": ["high availability", "network partition", "split brain", "split-brain", "failover"],
   "operations/monitoring": [
     "health check",
