@@ -11,7 +11,7 @@ import { root, setup } from "./setup.mjs";
 /** The files in docs/ and examples/ that each package includes. */
 const owners = {
   "@vivarium/client":
-    /^(docs\/guide\/(client|programming|errors|consistency|frameworks|migrate-from-node-clients)\.md|examples\/(?!testing-|bindings|tutorial|fastify-|io-threads|leader-election|work-queue|mail-queue|README|sample-data|lock\.))/,
+    /^(docs\/guide\/(client|programming|errors|consistency|frameworks|migrate-from-node-clients)\.md|examples\/(?!testing-|bindings|tutorial|fastify-|embedded-|io-threads|leader-election|work-queue|mail-queue|README|sample-data|lock\.))/,
   "@vivarium/testkit": /^(docs\/guide\/testkit|examples\/testing-)/,
   "@vivarium/recipes": /^docs\/(recipes\/|guide\/(fencing-tokens|graceful-shutdown|redis)\.md$)/,
   vivarium: /^docs\/(operations\/|reference\/(?!api\.md)|guide\/(installation|rest-api)\.md$)/,

@@ -49,6 +49,14 @@ for (const name of [
   });
 }
 
+test("the node:test sample of docs/guide/testkit.md passes", needsPosix("bash"), async (t) => {
+  const { folder, newTerminal } = await createSandbox(t);
+  const { code } = blocksOf(read("docs/guide/testkit.md")).find(({ language }) => language === "javascript");
+  writeFileSync(join(folder, "page.test.mjs"), code);
+  // With this variable, `node --test` would report to this test run instead of printing its results.
+  await newTerminal().run("unset NODE_TEST_CONTEXT; node --test", { output: /pass 1\n/ });
+});
+
 for (const page of ["docs/guide/tutorial.md", "docs/guide/bindings.md"]) {
   test(`the programs on ${page} match the files that it links to`, () => {
     const programs = blocksOf(read(page)).filter(({ language }) => !["sh", "console", "text"].includes(language));

@@ -211,7 +211,7 @@ async function check({ code, isProgram, scenario }, signal = "SIGINT", { isOutag
 }
 
 test("each recipe's page begins with a TypeScript program, and each sample has a scenario", () => {
-  for (const page of allPages().filter((path) => /^docs\/recipes\/(?!index)/.test(path))) {
+  for (const page of allPages().filter((path) => /^docs\/recipes\/(?!index|timing)/.test(path))) {
     assert.match(read(page), /^# .*\n\n(.+\n)+\n```ts\nimport /, page);
   }
   assert.deepEqual(

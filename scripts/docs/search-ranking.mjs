@@ -45,8 +45,9 @@ const PAGE_WEIGHTS = [
   [/\/api\//, 0.3],
   [/\/internals\/(changelog|readme|roadmap|known-bugs)\./, 0.4],
   [/\/reference\/(shell-commands|metrics|configuration)\./, 0.6],
-  [/\/internals\//, 0.7],
 ];
+
+const isInternal = ({ id }) => id.includes("/internals/");
 
 /** Compounds that are written both as one word and as two. They are indexed and searched as two. */
 const COMPOUNDS = /\b(health(?=checks?\b)|quick(?=start\b)|data(?=cent(er|re)s?\b)|test(?=kit\b))/gi;
@@ -120,7 +121,12 @@ function search(index, query) {
     sectionsSeen.set(page, seen + 1);
     result.score /= 1 + 2 * seen;
   }
-  return results.sort(byScore);
+  // The pages for contributors come last. The exception is a query that names one of them, and no page for users.
+  const isUserTopic = results.some((result) => !isInternal(result) && phraseBoost(result, phrase) > 1);
+  const isNamed = ({ keywords = "" }) => !isUserTopic && keywords.split(/[,;]/).map(phraseOf).includes(phrase);
+  const isLast = (result) => isInternal(result) && !isNamed(result);
+  results.sort(byScore);
+  return [...results.filter((result) => !isLast(result)), ...results.filter(isLast)];
 }
 
 /** Loads a serialized index. The search dialog calls this in place of `MiniSearch.loadJSON`. */

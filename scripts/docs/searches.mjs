@@ -21,12 +21,14 @@ const SEARCHES = {
   "guide/bindings": ["Python", "Java client"],
   "guide/migrate-from-node-clients": ["node-zookeeper-client"],
   "guide/rest-api": ["HTTP API"],
-  "guide/testkit": ["unit testing"],
+  "guide/testkit": ["unit testing", "Jest", "Vitest", "node:test", "transformIgnorePatterns"],
+  "guide/embedded-ensemble": ["embedded ensemble", "embedded server"],
   "guide/redis": ["Redis", "Redlock", "BullMQ"],
   "guide/frameworks#nestjs": ["NestJS"],
   "guide/frameworks#serverless-functions-and-aws-lambda": ["serverless", "AWS Lambda"],
   "guide/frameworks": ["Express", "Next.js", "PM2", "connection pool"],
   "guide/faq": ["expire a key", "rename a node", "maximum znode size", "load balancer"],
+  "recipes/timing": ["lost lock", "blocked event loop"],
   "recipes/mutex": ["lock", "distributed lock", "Mutex", "reentrant lock"],
   "recipes/mutex#extend-a-lock": ["extend a lock"],
   "recipes/leader-latch": ["leader election"],
@@ -74,6 +76,7 @@ const SEARCHES = {
     "stuck lock",
     "Cannot open channel",
   ],
+  "operations/troubleshooting#a-lock-is-stuck-and-never-released": ["lock stuck after restart"],
   "operations/troubleshooting#too-many-connections": ["too many connections"],
   "operations/troubleshooting#the-leader-keeps-changing": ["leader keeps changing"],
   "operations/troubleshooting#too-many-open-files-emfile": ["too many open files"],
@@ -88,6 +91,8 @@ const SEARCHES = {
   "api/client/classes/ZooKeeper": ["getChildren"],
 };
 
+const isInternal = (url) => url.startsWith("internals/");
+
 /** Loads the built site's index as its search dialog does. */
 async function loadIndex() {
   const chunks = join(site, "assets", "chunks");
@@ -100,8 +105,10 @@ export async function failedSearches() {
   const index = await loadIndex();
   return Object.entries(SEARCHES).flatMap(([target, queries]) =>
     queries.flatMap((query) => {
-      const found = index.search(query).slice(0, 3);
-      const urls = found.map(({ id }) => id.slice(base.length).replace(".html", ""));
+      const found = index.search(query).map(({ id }) => id.slice(base.length).replace(".html", ""));
+      const urls = found.slice(0, 3);
+      const early = found.slice(0, found.findLastIndex((url) => !isInternal(url)) + 1).find(isInternal);
+      if (early !== undefined && !isInternal(target)) return [`the search "${query}" should rank ${early} last`];
       if (urls.some((url) => url === target || url.startsWith(`${target}#`))) return [];
       return [`the search "${query}" should find ${target}, but finds: ${urls.join(", ") || "nothing"}`];
     }),

@@ -1,5 +1,5 @@
 // Generates CommonJS projects with NestJS's own command, installs the tarballs, and runs Jest there with the settings and
-// the files that docs/guide/testkit-jest.md and docs/guide/frameworks.md show.
+// the files that docs/guide/testkit.md and docs/guide/frameworks.md show.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -17,7 +17,7 @@ function codeOf(page, heading) {
 }
 
 const [zooKeeperModule] = codeOf("frameworks.md", "NestJS");
-const [settings, tlsSettings, spec] = codeOf("testkit-jest.md", "CommonJS and NestJS");
+const [settings, tlsSettings, spec] = codeOf("testkit.md", "CommonJS and NestJS");
 
 /** The projects are outside the checkout, so that they cannot resolve the repository's node_modules. */
 const folder = mkdtempSync(join(tmpdir(), "vivarium-nestjs-"));

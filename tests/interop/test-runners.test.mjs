@@ -1,5 +1,5 @@
-// Runs the testkit examples in docs/guide/testkit-vitest.md and docs/guide/testkit-jest.md under vitest and jest. Each runner is
-// installed next to its example, where `npm test` also finds it from then on.
+// Runs the testkit examples that docs/guide/testkit.md links to under vitest and jest. Each runner is installed
+// next to its example, where `npm test` also finds it from then on.
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";

@@ -90,6 +90,7 @@ export const fixtures = {
       { when: /^vivarium doctor/, until: /No problems found|\d problem|checks could not run/ },
     ],
   },
+  "docs/guide/embedded-ensemble.md": { testedBy: "scripts/docs/embedded-ensemble.slow.test.mjs" },
   "docs/operations/files.md": { testedBy: shownCommands },
   "docs/guide/installation.md": {
     rules: [
@@ -183,9 +184,6 @@ export const fixtures = {
       { when: /\.100000001/, as: ".?" },
     ],
   },
-  "docs/guide/testkit-jest.md": { rules: [{ when: /^node /, skip: "covered by npm run interop -- --only jest" }] },
-  "docs/guide/testkit-node-test.md": { given: 'cp "$CHECKOUT"/examples/testing-node-test/* .' },
-  "docs/guide/testkit-vitest.md": { rules: [{ when: /^npx /, skip: "covered by npm run interop -- --only vitest" }] },
   "docs/operations/tls.md": {
     before: `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=admin -addext subjectAltName=IP:zk1 -keyout key.pem -out ca.pem
       cat key.pem ca.pem >admin.pem

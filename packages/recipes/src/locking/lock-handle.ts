@@ -27,7 +27,7 @@ export interface LockHandleOptions {
   /**
    * When to treat the handle as lost during a disconnection. `"suspended"`: immediately. `"loss"` (the default): at
    * most half the session timeout after the last answered request, which also applies while connected. With a session
-   * timeout below 30 s, and for a `DoubleBarrier`, it is nine tenths. See docs/recipes/index.md#network-partitions.
+   * timeout below 30 s, and for a `DoubleBarrier`, it is nine tenths. See docs/recipes/timing.md#network-partitions.
    */
   stopAt?: "suspended" | "loss" | undefined;
 }
@@ -321,7 +321,7 @@ function mayHaveOverslept(zk: ZooKeeper): boolean {
  * not depend on clocks, and pass {@link LockHandle.token} to other systems as a fencing token.
  *
  * Release a lost handle too. If its session survives, the node keeps blocking other clients, at least until the session
- * could have expired. See docs/recipes/index.md#lost-locks.
+ * could have expired. See docs/recipes/timing.md#lost-locks.
  *
  * @example
  * const lock = await new Mutex(zk, "/locks/report").acquire();

@@ -232,7 +232,7 @@ function withZones(rng: Rng, swarm: BaseSwarmOptions): BaseSwarmOptions {
   return { ...timed, faults: { ...swarm.faults, zonePartition: timed.chaosMs / 2 } };
 }
 
-/** Whether the timing meets the condition of docs/recipes/index.md#network-partitions. */
+/** Whether the timing meets the condition of docs/recipes/timing.md#network-partitions. */
 export function locksAllowForPartitions({ sessionTimeoutMs, syncLimit, tickTimeMs }: SwarmOptions): boolean {
   return sessionTimeoutMs >= Math.max(30_000, 2.5 * (syncLimit + 1) * tickTimeMs);
 }
