@@ -43,7 +43,7 @@ const SCENARIOS = {
   })),
   changes: [{ meanwhile: (zk) => zk.create("/products"), output: /created \/products\ncheckpoint \d+/ }],
   "cluster-job": [
-    { output: /(building the report for .*:00.000Z\n){2}/ },
+    { processes: 2, output: /^(building the report for .*[05]:00.000Z\n)(?!\1).*[05]:00.000Z\n/ },
     { output: /queued .*:00:00.000Z/, creates: "/queues/reports" },
   ],
   configuration: [
@@ -211,7 +211,7 @@ async function check({ code, isProgram, scenario }, signal = "SIGINT", { isOutag
 }
 
 test("each recipe's page begins with a TypeScript program, and each sample has a scenario", () => {
-  for (const page of allPages().filter((path) => /^docs\/recipes\/(?!index)/.test(path))) {
+  for (const page of allPages().filter((path) => /^docs\/recipes\/(?!index|timing)/.test(path))) {
     assert.match(read(page), /^# .*\n\n(.+\n)+\n```ts\nimport /, page);
   }
   assert.deepEqual(
