@@ -4,7 +4,7 @@
 import { connect } from "@vivarium/client";
 import { Mutex } from "@vivarium/recipes";
 
-const zk = await connect(process.argv[2] ?? "127.0.0.1:2181");
+const zk = await connect("127.0.0.1:2181");
 await zk.ensurePath("/report");
 await new Mutex(zk, "/locks/report").run(async (lock) => {
   // The server applies this write only if the process still holds the lock.

@@ -23,6 +23,7 @@ import {
   projectionTable,
   ResultsCollector,
   readmeSection,
+  reasonsSection,
   replaceBetweenMarks,
   resultsText,
   rowsOfRuns,
@@ -259,7 +260,8 @@ function writeDocs(runs) {
   const isCapacity = ({ key }) => key.startsWith("capacity.") || key.startsWith("crowd.");
   const incidents = incidentTable(runs, failoverSuites) || "The published runs do not include the incidents.";
   const incidentKeys = runs.flatMap(({ metrics }) => Object.keys(metrics)).filter(isIncident);
-  writeSections(join(root, "README.md"), { headline: readmeSection(runs) });
+  writeSections(join(root, "README.md"), { reasons: reasonsSection(runs, "docs/"), headline: readmeSection(runs) });
+  writeSections(join(docs, "index.md"), { reasons: reasonsSection(runs, "") });
   writeSections(join(docs, "reference", "performance.md"), {
     headline: headlineSection(runs),
     incidents: `${incidents}\n\n${originWithCaveats(runs, incidentKeys)}`,

@@ -1,4 +1,4 @@
-/** The tables of main results, and the projection to more cores. */
+/** The tables of main results, the reasons to switch, and the projection to more cores. */
 import type { Results } from "./results.ts";
 import { columnNames, describeOrigin, originWithCaveats, rowsOfRuns } from "./runs.ts";
 import { comparedRow, plainRow, type Row } from "./summary.ts";
@@ -39,33 +39,71 @@ const HEADLINES: Headlines = [
   ["memory.peak"],
   ["restart", "Restart with those znodes"],
 ];
-/** Includes a workload and an incident in which Apache ZooKeeper does better, so that the selection is fair. */
+/** Includes rows in which Apache ZooKeeper does better, so that the selection is fair. */
 const README_HEADLINES: Headlines = [
-  ["failover.killed.writing.median", "The leader is killed: median pause of the followers' writers"],
+  [
+    "failover.killed.writing.median",
+    "The leader is killed: median pause of the followers' writers, with `fastFailover`",
+  ],
   ["failover.hung.writing.median", "The leader hangs: the same pause"],
-  ["failover.throttled.writing.median", "The leader is short of CPU: the same pause"],
-  ["sequential.leader", "One write at a time, through the leader"],
-  ["zones.2ms.write", "One write at a time, through a follower in another zone (emulated 2 ms round trip)"],
-  ["ensemble.500.reads", "Reads from 500 connections, one request in flight each"],
+  [
+    "crowd.killed.expired",
+    "The leader is killed under a crowd of 9,000 TLS clients (1 GiB per server, `fastFailover`): expired sessions",
+  ],
+  ["crowd.killed.pause", "The longest pause of a write in that crowd"],
+  ["ensemble.500.reads", "Reads of 1 KiB from 500 connections, one request in flight each"],
   ["ensemble.500.writes", "Writes from those connections"],
-  ["connections.500.writes", "The same writes on a standalone server"],
-  ["ensemble.tls.reads", "Pipelined reads, with mutual TLS for clients and between the servers"],
-  ["ensemble.tls.writes", "Pipelined writes, with the same TLS"],
-  ["ensemble.tls.large.reads", "Reads of 100 kB, with the same TLS"],
-  ["ensemble.memory", "Memory of each server after a load"],
+  ["ensemble.tls.99.reads", "Reads from 99 such connections, with mutual TLS"],
+  ["ensemble.memory", "Memory of each server after a load, with a heap limit of 2 GB for Apache"],
+  ["sequential.leader", "One write at a time, through the leader"],
+  ["capacity.clients.512", "Idle TLS clients that one server holds in 512 MiB, of 10,000"],
+];
+
+/** A reason to switch, which rests on one metric. `page` is relative to docs/. */
+interface Reason {
+  readonly key: string;
+  readonly title: string;
+  readonly page: string;
+  readonly claim: (vivarium: string, apache: string) => string;
+}
+
+export const REASONS: readonly Reason[] = [
+  {
+    key: "failover.killed.writing.median",
+    title: "Faster failover",
+    page: "reference/performance.md#incidents",
+    claim: (vivarium, apache) =>
+      `When the leader is killed, writes through the other servers pause for **${vivarium}** (median, with \`fastFailover\`), against ${apache} on Apache ZooKeeper.`,
+  },
+  {
+    key: "crowd.killed.expired",
+    title: "Fewer lost sessions",
+    page: "reference/performance.md#thousands-of-clients",
+    claim: (vivarium, apache) =>
+      `When the leader is killed while 9,000 TLS clients are connected, **${vivarium} sessions** expire (1 GiB per server, with \`fastFailover\`), against ${apache} on Apache.`,
+  },
+  {
+    key: "ensemble.500.reads",
+    title: "More throughput on small machines",
+    page: "reference/performance.md#results",
+    claim: (vivarium, apache) =>
+      `Three servers that share two cores answer reads at **${vivarium}** (500 connections, one request in flight each), against ${apache} on Apache.`,
+  },
 ];
 const PROJECTED_CORES = 8;
 
 const threeDigits = (value: number): string => Number(value.toPrecision(3)).toLocaleString("en-US");
-const SUFFIXES: Readonly<Record<string, string>> = { "ops/s": "/s", "%": "%", "×": "" };
-const withUnit = (value: number, unit: string): string => `${threeDigits(value)}${SUFFIXES[unit] ?? ` ${unit}`}`;
+const SUFFIXES: Readonly<Record<string, string>> = { "ops/s": "/s", "%": "%" };
+/** Counts, whose unit is "×", keep all their digits. */
+const withUnit = (value: number, unit: string): string =>
+  unit === "×" ? Math.round(value).toLocaleString("en-US") : `${threeDigits(value)}${SUFFIXES[unit] ?? ` ${unit}`}`;
 const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 const findRow = (runs: readonly Results[], rowOf: (results: Results) => Row | undefined): Row | undefined =>
   rowsOfRuns(runs, (results) => [rowOf(results) ?? []].flat()).at(-1);
 const ownRow = (runs: readonly Results[], key: string): Row | undefined =>
   findRow(runs, (results) => plainRow(results, key));
-const againstBaseline = (runs: readonly Results[], key: string): Row | undefined =>
+export const againstBaseline = (runs: readonly Results[], key: string): Row | undefined =>
   findRow(runs, (results) => comparedRow(results, key, "baseline"));
 
 const keysOf = (headlines: Headlines): string[] => headlines.map(([key]) => key);
@@ -96,12 +134,24 @@ export function readmeSection(runs: readonly Results[]): string {
   const { candidate, baseline } = columnNames(runs);
   const table = markdownTable(["Three servers, unless noted", candidate, baseline], cellsOf(runs, README_HEADLINES));
   const conditions = [
-    `Measured in ${describeOrigin(runs, keysOf(README_HEADLINES))}, on one small machine whose speed varies by 30%,`,
-    "with values of 1 KiB and no TLS unless noted, every write synced to disk, and for the pauses",
-    "[`fastFailover`](docs/operations/failure-detection.md#fast-failover), which the container image and the Helm chart turn on",
-    "but your own `zoo.cfg` must set.",
+    `Measured on two shared cores, in ${describeOrigin(runs, keysOf(README_HEADLINES))};`,
+    "[Performance](docs/reference/performance.md) has the conditions, the caveats, and more cases in which Apache ZooKeeper does better.",
   ];
   return `${table}\n\n${conditions.join("\n")}`;
+}
+
+/**
+ * Formats the reasons to switch as a list. It leaves out a reason that was not measured on both servers.
+ *
+ * @param docsPrefix The path from the page to docs/, with a trailing slash unless it is empty.
+ */
+export function reasonsSection(runs: readonly Results[], docsPrefix: string): string {
+  return REASONS.flatMap(({ key, title, page, claim }) => {
+    const row = againstBaseline(runs, key);
+    if (row?.peer === undefined) return [];
+    const text = claim(withUnit(row.candidate.median, row.unit), withUnit(row.peer.spread.median, row.unit));
+    return [`- **[${title}.](${docsPrefix}${page})** ${text}`];
+  }).join("\n");
 }
 
 /** A number of cores, and the CPU time per request of the work that is spread over them. */

@@ -1,6 +1,6 @@
 // The comparison with Apache ZooKeeper: benchmark suites, result tables and plots.
 
-export { headlineSection, projectionTable, readmeSection } from "./headline.ts";
+export { headlineSection, projectionTable, readmeSection, reasonsSection } from "./headline.ts";
 export { incidentTable } from "./incident-table.ts";
 export { replaceBetweenMarks } from "./page.ts";
 export { comparePaired, pairedSetups } from "./paired.ts";

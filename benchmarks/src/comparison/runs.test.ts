@@ -50,14 +50,14 @@ test("a suite of a later run replaces the earlier results", () => {
 });
 
 const main = runOf("new", ["ensemble", "candidate", "ensemble.500.reads", 1], ["multi", "candidate", "multi", 1]);
-const zones = runOf("old", ["zones", "candidate", "zones.2ms.write", 1]);
+const sequential = runOf("old", ["sequential", "candidate", "sequential.leader", 1]);
 const large = runOf("old", ["large", "candidate", "large.memory", 1]);
 const on = (run: Results, date: string, node: string): Results => ({ ...run, date, machine: `m, Node.js ${node}` });
 
 for (const [earlier, origin] of [
   [large, "one run (2026-01-03, Node.js 24.1.0)"],
-  [zones, "2 runs of different builds (2026-01-01 to 2026-01-03, Node.js 20.1.0, Node.js 24.1.0)"],
-  [{ ...zones, commit: "new" }, "2 runs (2026-01-01 to 2026-01-03, Node.js 20.1.0, Node.js 24.1.0)"],
+  [sequential, "2 runs of different builds (2026-01-01 to 2026-01-03, Node.js 20.1.0, Node.js 24.1.0)"],
+  [{ ...sequential, commit: "new" }, "2 runs (2026-01-01 to 2026-01-03, Node.js 20.1.0, Node.js 24.1.0)"],
 ] as const) {
   test(`the README and the performance page count only the runs of their rows: ${origin}`, () => {
     const runs = [on(earlier, "2026-01-01", "20.1.0"), on(main, "2026-01-03", "24.1.0")];

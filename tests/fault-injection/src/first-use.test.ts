@@ -21,8 +21,10 @@ for (const { name, output } of examples) {
     const server = new ServerProcess({ dataDir, port: await freePort() });
     try {
       await server.waitUntilServing();
-      const args = [join(root, "examples", name), `127.0.0.1:${server.port}`];
-      const { stdout } = await promisify(execFile)(process.execPath, args);
+      // The examples name the default port, which may be in use.
+      const code = readFileSync(join(root, "examples", name), "utf8").replaceAll(":2181", `:${server.port}`);
+      const args = ["--input-type=module", "--eval", code];
+      const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: join(root, "examples") });
       assert.match(stdout, output);
     } finally {
       await server.kill();

@@ -57,6 +57,13 @@ async function takeScreenshots(browser, gateway, workers) {
     await page.getByRole("table").getByRole("button").first().click();
     await region(page, "Session").getByText("Watches").waitFor();
   });
+  // The README and the home page show the application without its problem.
+  const deadLetters = "/shop/queues/mail-dead";
+  const { children } = await workers[0].getChildren(deadLetters);
+  for (const name of children) await workers[0].delete(`${deadLetters}/${name}`);
+  await take("healthy", "/overview/", { width: 1180, height: 586 }, async (page) => {
+    for (const text of ["3 running", "2 waiting", "3 of 3 servers"]) await page.getByText(text).waitFor();
+  });
 }
 
 const cleanups = [];
