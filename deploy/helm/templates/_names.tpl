@@ -17,9 +17,14 @@ of a StatefulSet to 52, and the observers add a suffix of 9. Other release names
 {{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/* "true" or nothing. With --reuse-values, a release from an earlier chart has no `bitnami` value. */}}
+{{- define "vivarium.isBitnami" -}}
+{{ if (.Values.bitnami | default dict).enabled }}true{{ end }}
+{{- end }}
+
 {{/* The last part of the headless Service's name. Clients and certificates may have the pods' names under Bitnami's chart. */}}
 {{- define "vivarium.membersSuffix" -}}
-{{ ternary "headless" "members" .Values.bitnami.enabled }}
+{{ ternary "members" "headless" (empty (include "vivarium.isBitnami" .)) }}
 {{- end }}
 
 {{- define "vivarium.membersService" -}}
@@ -28,7 +33,7 @@ of a StatefulSet to 52, and the observers add a suffix of 9. Other release names
 
 {{/* The name of the log volume, with which the names of its claims start. */}}
 {{- define "vivarium.logVolume" -}}
-{{ ternary "data-log" "datalog" .Values.bitnami.enabled }}
+{{ ternary "datalog" "data-log" (empty (include "vivarium.isBitnami" .)) }}
 {{- end }}
 
 {{- define "vivarium.authSecret" -}}

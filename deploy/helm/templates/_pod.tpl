@@ -31,7 +31,7 @@ resources:
   value: {{ .Release.Namespace | quote }}
 - name: VIVARIUM_CLUSTER_DOMAIN
   value: {{ .Values.clusterDomain | quote }}
-{{- if .Values.bitnami.enabled }}
+{{- if include "vivarium.isBitnami" . }}
 - name: VIVARIUM_MEMBERS_SERVICE
   value: {{ include "vivarium.membersService" . | quote }}
 {{- end }}

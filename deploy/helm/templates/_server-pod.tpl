@@ -51,7 +51,7 @@ spec:
         {{- with $values.adoptServers }}
         - --adopt-servers={{ int . }}
         {{- end }}
-        {{- if $values.bitnami.enabled }}
+        {{- if include "vivarium.isBitnami" $root }}
         - --bitnami-first-id={{ int $values.bitnami.minServerId }}
         {{- end }}
         {{- /* An observer restores nothing, but must not record the cluster of its old volume in place of a restore. */}}
@@ -173,7 +173,7 @@ spec:
 {{- define "vivarium.serverMounts" -}}
 - name: data
   mountPath: /data
-  {{- if .Values.bitnami.enabled }}
+  {{- if include "vivarium.isBitnami" . }}
   subPath: data
   {{- end }}
 {{- if .Values.storage.log.enabled }}

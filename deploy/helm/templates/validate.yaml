@@ -123,6 +123,10 @@
   {{- fail "terminationGracePeriodSeconds must be above preStopSeconds, or a leader is killed before it can transfer its leadership" }}
 {{- end }}
 
+{{- if and (include "vivarium.isBitnami" .) .Values.adoptServers (ne (int .Values.adoptServers) (int .Values.servers)) }}
+  {{- fail "adoptServers and servers must both be the old release's replicaCount; to scale after the move, remove adoptServers" }}
+{{- end }}
+
 {{- range .Values.maintenance.pods }}
   {{- if not (regexMatch (printf "^(all|%s(-observer)?-(0|[1-9][0-9]*))$" $name) .) }}
     {{- fail (printf "maintenance.pods: %q is not a pod of this release; use a name such as %s-0, or all" . $name) }}

@@ -27,7 +27,7 @@ const VALUES = {
   minReadySeconds: 0,
 };
 
-/** Values that must stop the pods before they change a file, and what pod 0 then logs. */
+/** Values that must stop the pods before they change a file, and what they then log. */
 const MISTAKES: readonly (readonly [object, RegExp])[] = [
   [{ bitnami: { enabled: false } }, /unexpected place.*bitnami\.md/],
   [{ bitnami: { enabled: true } }, /bitnami\.minServerId=10/],
@@ -54,11 +54,14 @@ export const bitnami: Scenario = {
       testbed.progress(`Install with ${JSON.stringify(mistake)}`);
       const values = { ...VALUES, ...mistake };
       await release.upgrade(values, { wait: false, flags: ["--no-hooks"] });
-      await release.waitForPrepareLog(`${values.fullnameOverride}-0`, message);
+      // Pod 0 finds all volumes empty only after the other pods have looked at theirs.
+      for (const ordinal of values.fullnameOverride === NAME ? ORDINALS : [0]) {
+        await release.waitForPrepareLog(`${values.fullnameOverride}-${ordinal}`, message);
+      }
       await uninstall();
     }
     assert.equal(await checksums(testbed), before);
-    testbed.report("With wrong values, no pod started a server or changed a file of Apache ZooKeeper.");
+    testbed.report("With wrong values, the pods refused to start, and changed no file.");
 
     await startApache(testbed, MIN_SERVER_ID);
     await moveUnderLoad(testbed, "to Vivarium", async () => {
@@ -75,6 +78,10 @@ export const bitnami: Scenario = {
     await release.waitForPods(3);
     await release.waitForAgreement(3);
 
+    for (const ordinal of ORDINALS) {
+      const check = ["vivarium", "migrate", "/data/conf/zoo.cfg", "--back", "--check"];
+      await namespace.kubectl("exec", `${NAME}-${ordinal}`, "--", ...check);
+    }
     await moveUnderLoad(testbed, "back", async () => {
       await uninstall();
       await startApache(testbed, 1);
@@ -152,9 +159,9 @@ async function startApache({ namespace }: Testbed, firstId: number): Promise<voi
     "fips-mode=false",
     ...ORDINALS.map((ordinal) => `server.${firstId + ordinal}=${host(ordinal)}:2888:3888;${CLIENT_PORT}`),
   ];
-  // As under Bitnami's chart, an ID on the volume has priority.
+  // As under Bitnami's chart, only an empty directory gets an ID.
   const script = `mkdir -p /volume/data
-    test -f /volume/data/myid || expr "$(hostname | sed 's/.*-//')" + ${firstId} >/volume/data/myid
+    test -n "$(ls /volume/data)" || expr "$(hostname | sed 's/.*-//')" + ${firstId} >/volume/data/myid
     echo "$CONFIG" >/tmp/zoo.cfg
     exec java -Xmx256m -Djava.security.auth.login.config=/secrets/jaas.conf -cp "$(echo /apache-zookeeper-*/lib)/*" \\
       org.apache.zookeeper.server.quorum.QuorumPeerMain /tmp/zoo.cfg`;

@@ -109,6 +109,7 @@ const cases: [string, Partial<Situation>, RegExp][] = [
   ["an adoption starts no empty cluster", { adoptServers: 3, state: state(undefined, [2, 3]) }, /^refuse .*data-zk-0 is empty/],
   ["nor does it record staged data", { servers: 1, adoptServers: 1, volume: staged("A") }, /^refuse .*is empty/],
   ["Bitnami's layout starts no empty cluster", { servers: 1, bitnamiFirstId: 1 }, /^refuse .*is empty/],
+  ["Bitnami's layout allows a restore", { servers: 1, bitnamiFirstId: 1, restore: "/b" }, /^stage/],
   ["an empty pod waits for the adopted ones", { adoptServers: 3, state: state(undefined, [3]) }, /^wait/],
   ["an empty pod joins the adopted ones", { adoptServers: 3, state: state("unknown"), peer: ready(2) }, /^join/],
   ["Apache's data without logs", { adoptServers: 1, volume: apache({ hasLogs: false }) }, /^refuse .*no transaction log/],

@@ -199,14 +199,15 @@ function stepWithoutData(situation: Situation, volume: EmptyVolume): Step {
       `a new cluster starts only if all volumes are empty, and ${silentPods} did not report that yet. If such a pod is pending, \`kubectl describe pod\` shows why.`,
     );
   }
-  if ((situation.adoptServers ?? 0) > 0 || situation.bitnamiFirstId !== undefined) {
+  const { adoptServers = 0, bitnamiFirstId, restore } = situation;
+  if (adoptServers > 0 || (bitnamiFirstId !== undefined && restore === undefined)) {
     return refuse(
-      `this release is to take over existing volumes, but PersistentVolumeClaim data-${podName(release, id)} is empty, and so are those of the other voters. Compare the names in \`kubectl get pvc\` with fullnameOverride, and set bitnami.enabled only for that chart's volumes. To start a new cluster, install without adoptServers and bitnami.enabled.`,
+      `this release is to take over existing volumes, but PersistentVolumeClaim data-${podName(release, id)} is empty, and so are those of the other voters. Compare the names in \`kubectl get pvc\` with fullnameOverride, and set bitnami.enabled only for that chart's volumes. To restore a backup, remove adoptServers and set restore.from. To start an empty cluster, install without adoptServers and bitnami.enabled.`,
     );
   }
   if (volume.staged?.isCurrent !== true) return { action: "stage" };
   const created = volume.staged.clusterId;
-  return { action: "record", clusterId: created, replaces: [], restore: situation.restore, created };
+  return { action: "record", clusterId: created, replaces: [], restore, created };
 }
 
 function stepWithData(situation: Situation, volume: VolumeWithData): Step {
