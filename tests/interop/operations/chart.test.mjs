@@ -530,6 +530,7 @@ for (const [values, error] of [
   [{ settings: { sessionRequireClientSASLAuth: true } }, /set jobs\.loginArgs/],
   [{ terminationGracePeriodSeconds: 3 }, /must be above preStopSeconds/],
   [{ servers: 0 }, /servers/],
+  [{ bitnami: { enabled: true }, adoptServers: 1 }, /old release's replicaCount/],
   [{ replicas: 5 }, /replicas/],
   [{ tls: { client: { only: true } } }, /set tls\.client\.secretName/],
   [{ tls: everything.tls, settings: { clientPort: 2181 } }, /opens a plaintext port/],
@@ -570,3 +571,20 @@ if (includeSlow) {
     assert.equal(stdout.match(/passed for resource/g)?.length, resources.length, stdout);
   });
 }
+
+test("Bitnami's layout keeps that chart's names, and reused values need not mention it", async () => {
+  const storage = { log: { enabled: true } };
+  for (const [bitnami, service, logClaim, subPath] of [
+    [{ enabled: true }, "zk-headless", "data-log", "data"],
+    [null, "zk-members", "datalog", undefined],
+  ]) {
+    const release = await render({ bitnami, storage });
+    const { spec } = release.get("StatefulSet", "zk");
+    assert.deepEqual([spec.serviceName, spec.volumeClaimTemplates[1].metadata.name], [service, logClaim]);
+    assert.equal(release.get("Service", service).spec.clusterIP, "None");
+    for (const { volumeMounts, command, env } of containersOf(voterOf(release))) {
+      assert.equal(volumeMounts.find(({ name }) => name === "data").subPath, subPath);
+      assertParses(command, env);
+    }
+  }
+});
