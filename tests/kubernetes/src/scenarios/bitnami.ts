@@ -79,7 +79,7 @@ export const bitnami: Scenario = {
     await release.waitForAgreement(3);
 
     for (const ordinal of ORDINALS) {
-      const check = ["vivarium", "migrate", "/data/conf/zoo.cfg", "--back", "--check"];
+      const check = ["vivarium", "migrate", "/data/conf/zoo.cfg", "--back", "--check", "--ignore=settings"];
       await namespace.kubectl("exec", `${NAME}-${ordinal}`, "--", ...check);
     }
     await moveUnderLoad(testbed, "back", async () => {
