@@ -233,9 +233,9 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
   // No caller can release a lock that its session does not hold.
   "DELETE /v1/locks/*": { rule: client, inSession: true, url: nodeUrl("/v1/locks"), status: 409, refusedStatus: [410] },
   "GET /v1/recipes/*": { rule: reader, url: nodeUrl("/v1/recipes", "/group"), reveals: [CHILD], refusedStatus: [200] },
-  // The tests of the gateway cover these three with services and queues.
+  "GET /v1/overview/*": { rule: reader, url: nodeUrl("/v1/overview"), reveals: [CHILD], refusedStatus: [200] },
+  // The tests of the gateway cover these two with services and queues.
   "GET /v1/services/*": { rule: client, url: nodeUrl("/v1/services") },
-  "GET /v1/overview/*": { rule: client, url: nodeUrl("/v1/overview") },
   "POST /v1/redrive/*": { rule: client, url: nodeUrl("/v1/redrive", "?name=dead-0000000000"), status: 409 },
 
   "GET /v1/ensemble/addresses": {
