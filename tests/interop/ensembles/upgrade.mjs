@@ -13,7 +13,7 @@ import { EnsembleScenario } from "./scenario.mjs";
  * @returns its directory
  * @throws Error if this clone does not have the commit
  */
-export function previousCheckout(commit) {
+function previousCheckout(commit) {
   const checkout = cached(`vivarium-${commit}`);
   const built = join(checkout, "built");
   if (existsSync(built)) return checkout;

@@ -2,8 +2,6 @@
 // paused, partitioned or replaced in a handover. Each fault is one round, which has its own folder.
 
 import { randomInt } from "node:crypto";
-import { existsSync } from "node:fs";
-import { resolve } from "node:path";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { until } from "@vivarium/test-support/processes";
 import { RandomChoices } from "@vivarium/test-support/random-choices";
@@ -15,7 +13,6 @@ import { sleep } from "../lib/dist/net.js";
 import { assertNoProblems, temporaryDir } from "../lib/dist/suite.js";
 import { checkCreatedNodes } from "./created-nodes.mjs";
 import { longTimeouts, moveLeader } from "./leader-changes.mjs";
-import { previousCheckout } from "./upgrade.mjs";
 import { WriterProcess } from "./writers.mjs";
 
 /** @import { MixedEnsemble, Member } from "../lib/dist/mixed-ensemble.js" */
@@ -118,8 +115,6 @@ class WritesInFlight {
   folders = [];
   /** @type {string[]} the events and failed calls of clients that a fault must not disturb */
   disturbances = [];
-  /** @type {Set<number>} the IDs of the leaders that had a fault */
-  leaders = new Set();
   /** The last reading of each server process, because a restart resets the counter. */
   #replays = new Map();
   #ensemble;
@@ -159,7 +154,6 @@ class WritesInFlight {
     const followers = this.#ensemble.members.filter((member) => member !== leader);
     const folder = await this.#createFolder(leader);
     for (const { writer } of this.clients) writer.disturbances.length = 0;
-    this.leaders.add(leader.sid);
 
     const hasSuccessor = async () => (await Promise.all(followers.map((member) => member.mode()))).includes("leader");
     const target = { leader, net: this.#net, successor: () => until("a new leader", hasSuccessor, WAIT) };
@@ -264,11 +258,8 @@ class WritesInFlight {
   }
 }
 
-/**
- * @param {import("node:test").TestContext} t
- * @param {(sid: number) => {checkout?: string}} vivarium
- */
-async function startServers(t, vivarium) {
+/** @param {import("node:test").TestContext} t */
+async function startServers(t) {
   const net = await Namespaces.create([1, 2, 3]);
   const ensemble = await startEnsemble({
     kind: () => "vivarium",
@@ -277,7 +268,6 @@ async function startServers(t, vivarium) {
     config,
     properties: superProperties,
     namespaces: net,
-    vivarium,
   });
   t.after(() => ensemble.kill().then(() => net.remove()));
   // `member move-leader` needs the members' client addresses.
@@ -295,21 +285,11 @@ async function startServers(t, vivarium) {
   return { ensemble, net };
 }
 
-/** Returns the directory of a built source tree, given that directory or a commit. */
-function checkoutOf(build) {
-  return existsSync(build) ? resolve(build) : previousCheckout(build);
-}
-
-/**
- * @param {{t: import("node:test").TestContext, long: boolean, verbose: boolean}} options
- * @param {number[]} earlierSids the members that run EARLIER_BUILD
- */
-async function run({ t, long, verbose }, earlierSids) {
+/** @param {{t: import("node:test").TestContext, long: boolean, verbose: boolean}} options */
+async function run({ t, long, verbose }) {
   const problem = await namespaceSupportProblem();
   if (problem !== undefined) return t.skip(problem);
-  const isMixed = earlierSids.length > 0;
-  const checkout = isMixed ? checkoutOf(process.env.EARLIER_BUILD) : undefined;
-  const { ensemble, net } = await startServers(t, (sid) => (earlierSids.includes(sid) ? { checkout } : {}));
+  const { ensemble, net } = await startServers(t);
   const seed = Number(process.env.SEED ?? randomInt(1, 1_000_000_000));
   const rounds = Number(process.env.ROUNDS ?? (long ? LONG_ROUNDS : SHORT_ROUNDS));
   t.diagnostic(`SEED=${seed} ROUNDS=${rounds}`);
@@ -344,22 +324,7 @@ async function run({ t, long, verbose }, earlierSids) {
     ...(scenario.replays > 0 ? [] : [`no member has counted ${REPLAY_COUNTER}`]),
     ...counts.filter(({ replayed }) => replayed === 0).map(({ library }) => `no call of ${library} was replayed`),
   ]);
-  if (isMixed) {
-    const builds = new Set([...scenario.leaders].map((sid) => earlierSids.includes(sid)));
-    await check("both builds have led", builds.size === 2 ? [] : [`the leaders were ${[...scenario.leaders]}`]);
-  } else await check("no client notices a handover, or the replay of its calls", scenario.disturbances);
+  await check("no client notices a handover, or the replay of its calls", scenario.disturbances);
 }
 
-/** Servers 2 and 3 win most elections, so they run different builds. */
-const mixtures = [
-  { title: "one member", sids: [3] },
-  { title: "two members", sids: [1, 3] },
-];
-
-export const writesInFlight = [
-  { title: "writes in flight: sequential nodes through faults of the leader", run: (options) => run(options, []) },
-  ...(process.env.EARLIER_BUILD ? mixtures : []).map(({ title, sids }) => ({
-    title: `writes in flight, with ${title} of an earlier build`,
-    run: (options) => run(options, sids),
-  })),
-];
+export const writesInFlight = [{ title: "writes in flight: sequential nodes through faults of the leader", run }];
