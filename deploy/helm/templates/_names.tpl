@@ -17,7 +17,7 @@ of a StatefulSet to 52, and the observers add a suffix of 9. Other release names
 {{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{/* "true" or nothing. With --reuse-values, a release from an earlier chart has no `bitnami` value. */}}
+{{/* "true" or nothing. */}}
 {{- define "vivarium.isBitnami" -}}
 {{ if (.Values.bitnami | default dict).enabled }}true{{ end }}
 {{- end }}

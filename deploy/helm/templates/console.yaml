@@ -21,8 +21,7 @@ Jobs, and none of the additions to the server pods.
   (dict "name" "tls-console" "path" "/tls/console" "key" (ternary "" "ca.crt" $hasCertificate) "secretName" (and (or $usesTls $isHttps) .Values.tls.client.consoleSecretName))
   (dict "name" "quorum-ca" "path" "/tls/quorum" "key" "ca.crt" "secretName" $quorumSecret)
 }}
-{{- /* `helm upgrade --reuse-values` from a chart without console.resources does not get its default. */}}
-{{- $container := dict "root" . "resources" ($console.resources | default .Values.resources) }}
+{{- $container := dict "root" . "resources" $console.resources }}
 {{- /*
 The kubelet can neither reach a loopback port nor present a certificate, so the probes run in the container. They do not
 use /healthz, which fails without a quorum: that is when an operator needs the Ensemble page.

@@ -138,8 +138,8 @@ Kubernetes refuses these changes to a StatefulSet, but only after Helm has chang
 `lookup` finds nothing under `helm template`, and never changes what is rendered.
 */}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-  {{- if not (hasKey .spec.selector.matchLabels "app.kubernetes.io/component") }}
-    {{- fail (printf "the StatefulSet %s is from a chart with static membership; see \"Take over existing volumes\" in docs/operations/kubernetes.md" $name) }}
+  {{- if not (deepEqual .spec.selector.matchLabels (include "vivarium.selector" (dict "root" $ "component" "voter") | fromYaml)) }}
+    {{- fail (printf "the StatefulSet %s is from another chart, so uninstall that release first; see \"Take over existing volumes\" in docs/operations/kubernetes.md" $name) }}
   {{- end }}
   {{- if ne .spec.serviceName (include "vivarium.membersService" $) }}
     {{- fail (printf "the StatefulSet %s has the headless Service %s, and bitnami.enabled cannot change after the install; see docs/operations/bitnami.md" $name .spec.serviceName) }}

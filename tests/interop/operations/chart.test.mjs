@@ -385,10 +385,8 @@ test("the console gets the settings for a gateway, which restart no server", asy
   assert.deepEqual(voterOf(release), voterOf(before));
 });
 
-test("the console has a memory limit, also with the values of a chart without console.resources", async () => {
-  const limitOf = (release) => consoleOf(release).spec.containers[0].resources.limits.memory;
-  assert.equal(limitOf(releases.volumes), "512Mi");
-  assert.equal(limitOf(await render({ console: { enabled: true, resources: null } })), "1Gi");
+test("the console has a memory limit", () => {
+  assert.equal(consoleOf(releases.volumes).spec.containers[0].resources.limits.memory, "512Mi");
 });
 
 const clientCa = issue("client-ca", { isCa: true });

@@ -47,6 +47,7 @@ export const bitnami: Scenario = {
     await namespace.kubectl("create", "secret", "generic", "jaas", `--from-literal=jaas.conf=${JAAS}`);
     await startApache(testbed, MIN_SERVER_ID);
     await shell(testbed, "create", "/private", "data of bob", "sasl:bob:cdrwa");
+    await assert.rejects(release.upgrade(VALUES), /is from another chart/);
 
     await stopApache(testbed);
     const before = await checksums(testbed);
