@@ -9,7 +9,6 @@ files:
   - "{packages,tests}/*/README.md"
 ignorePaths:
   - "**/testdata/**"
-  - CHANGELOG.md
   - cspell.config.yaml
 # Flags that define a macro, such as -DSAFETY.
 ignoreRegExpList: ["/(?<!\\w)-D\\w+/g"]

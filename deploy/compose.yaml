@@ -11,7 +11,7 @@ x-environment: &environment
   ZOO_CFG_EXTRA: session.generateSecret=true joinExistingCluster=${JOIN_EXISTING_CLUSTER:-false}
 
 x-container: &container
-  image: vivarium:1.0.0-rc.3
+  image: vivarium:1.0.0
   restart: unless-stopped
   user: "1000:1000"
   read_only: true

@@ -13,9 +13,6 @@ for (const name of ["ts", "js", "json", "yml", "yaml", "java", "go", "c", "sh", 
 
 const isPicture = (path) => /\.(png|svg|jpg|gif)$/.test(path);
 
-/** Returns the pages that the site publishes. docs/progress.md, if present, holds notes on unfinished work. */
-export const publishedPages = () => allPages().filter((path) => path !== "docs/progress.md");
-
 /**
  * Returns where a repository file goes among the site's sources. For example, docs/guide/faq.md becomes guide/faq.md,
  * STYLE.md becomes internals/style.md, and examples/presence.mjs becomes source/examples/presence.mjs.md.
@@ -50,7 +47,7 @@ function markdownOf(path) {
  *   Links are rewritten for the site.
  */
 export function collectDocuments() {
-  const paths = new Set(publishedPages());
+  const paths = new Set(allPages());
   const documents = [];
   // Linked files are added to the set during the iteration.
   for (const path of paths) {

@@ -1,7 +1,7 @@
 // Reads the site's navigation from docs/README.md. Each level 2 heading is an entry in the top bar, and each level 3
 // heading is a group in that entry's sidebar.
-import { publishedPages, sitePathOf } from "./documents.mjs";
-import { read, targetOf } from "./pages.mjs";
+import { sitePathOf } from "./documents.mjs";
+import { allPages, read, targetOf } from "./pages.mjs";
 
 const CONTENTS = "docs/README.md";
 
@@ -41,7 +41,7 @@ export function navigation() {
 /** @returns {string[]} A problem for each page that the navigation omits. */
 export function unlistedPages() {
   const listed = new Set([CONTENTS, "docs/index.md", ...entriesOf().map(({ path }) => path)]);
-  return publishedPages()
+  return allPages()
     .filter((path) => !listed.has(path))
     .map((path) => `${path} is missing from the navigation: list it in ${CONTENTS}`);
 }
