@@ -127,6 +127,31 @@
   {{- fail "adoptServers and servers must both be the old release's replicaCount; to scale after the move, remove adoptServers" }}
 {{- end }}
 
+{{- /* An adoption writes a new membership. With another size, a quorum of it may lack acknowledged writes. */}}
+{{- with $size := int .Values.adoptServers }}
+  {{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace $name }}
+    {{- if ne (get .spec.selector.matchLabels "app.kubernetes.io/name") "vivarium" }}
+      {{- fail (printf "the StatefulSet %s belongs to another chart; uninstall that release first, which keeps its volumes" $name) }}
+    {{- end }}
+  {{- else }}
+    {{- $extra := printf "data-%s-%d" $name $size }}
+    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $extra }}
+      {{- fail (printf "adoptServers is %d, but PersistentVolumeClaim %s exists too, and may have writes that the others lack; set servers and adoptServers to the old number of voters. If the old ensemble no longer used that claim, delete it" $size $extra) }}
+    {{- end }}
+    {{- $missing := list }}
+    {{- range until $size }}
+      {{- $claim := printf "data-%s-%d" $name . }}
+      {{- if not (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim) }}
+        {{- $missing = append $missing $claim }}
+      {{- end }}
+    {{- end }}
+    {{- /* If all are missing, this may be `helm template`. The pods then refuse to start an empty cluster. */}}
+    {{- if and $missing (lt (len $missing) $size) }}
+      {{- fail (printf "adoptServers is %d, but these PersistentVolumeClaims do not exist: %s; set servers and adoptServers to the old number of voters. If a volume was lost, first let the old ensemble replace it" $size (join ", " $missing)) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
 {{- range .Values.maintenance.pods }}
   {{- if not (regexMatch (printf "^(all|%s(-observer)?-(0|[1-9][0-9]*))$" $name) .) }}
     {{- fail (printf "maintenance.pods: %q is not a pod of this release; use a name such as %s-0, or all" . $name) }}

@@ -1,8 +1,10 @@
 // Static checks of the Helm chart. `npm run test:kubernetes` runs it on a cluster.
 
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { once } from "node:events";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { parseCommandLine } from "../../../packages/cli/dist/command-line.js";
@@ -588,3 +590,57 @@ test("Bitnami's layout keeps that chart's names, and reused values need not ment
     }
   }
 });
+
+/** Starts an API server that has only the given resources, and returns the options with which `lookup` reads it. */
+async function clusterWith(t, resources) {
+  const kindsOf = (groupVersion, name, kind) => ({ groupVersion, resources: [{ name, kind, namespaced: true }] });
+  const responses = {
+    "/version": { major: "1", minor: "33", gitVersion: "v1.33.0" },
+    "/api": { versions: ["v1"] },
+    "/apis": { groups: [] },
+    "/api/v1": kindsOf("v1", "persistentvolumeclaims", "PersistentVolumeClaim"),
+    "/apis/apps/v1": kindsOf("apps/v1", "statefulsets", "StatefulSet"),
+  };
+  const server = createServer((request, response) => {
+    const path = request.url?.split("?")[0] ?? "";
+    const body = responses[path] ?? resources[basename(path)];
+    response.writeHead(body === undefined ? 404 : 200, { "content-type": "application/json" });
+    response.end(JSON.stringify(body ?? { apiVersion: "v1", kind: "Status", status: "Failure", reason: "NotFound" }));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
+  // Helm would validate rendered resources with the server, so keep only the templates that render none.
+  const chart = temporaryDir();
+  cpSync(chartDir, chart, { recursive: true, filter: (path) => !/templates.(?!_|validate)/.test(path) });
+  return { chart, args: ["--dry-run=server", `--kube-apiserver=http://127.0.0.1:${port}`] };
+}
+
+const statefulSetOf = (chart) => ({
+  apiVersion: "apps/v1",
+  kind: "StatefulSet",
+  spec: {
+    selector: { matchLabels: { "app.kubernetes.io/name": chart, "app.kubernetes.io/component": "any" } },
+    serviceName: "zk-headless",
+    volumeClaimTemplates: [{}],
+  },
+});
+
+for (const { size, claims, chart, error = /^$/ } of [
+  { size: 3, claims: [0, 1, 2] },
+  { size: 1, claims: [0, 1, 2], error: /adoptServers is 1, but PersistentVolumeClaim data-zk-1 exists/ },
+  { size: 3, claims: [0, 1, 2, 3, 4], error: /data-zk-3 exists/ },
+  { size: 3, claims: [0], error: /adoptServers is 3, but .*data-zk-1, data-zk-2/ },
+  // The pods refuse to start an empty cluster, and `helm template` finds no claim either.
+  { size: 3, claims: [] },
+  { size: 3, claims: [0, 1, 3], chart: "vivarium" },
+  { size: 3, claims: [0, 1, 2], chart: "zookeeper", error: /belongs to another chart/ },
+]) {
+  test(`adoptServers is compared with the cluster: ${JSON.stringify({ size, claims, chart })}`, async (t) => {
+    const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim" };
+    const resources = Object.fromEntries(claims.map((ordinal) => [`data-zk-${ordinal}`, claim]));
+    const options = await clusterWith(t, { ...resources, zk: chart && statefulSetOf(chart) });
+    const result = await template(helm, { bitnami: { enabled: true }, servers: size, adoptServers: size }, options);
+    assert.match(result.error ?? "", error);
+  });
+}

@@ -24,8 +24,8 @@ export async function needHelm() {
  * Runs `helm template`. The values arrive as a file, where Helm reads every number as a float.
  * @returns the manifests as `text` and as `resources`, with `get(kind, name)` to find one, or else Helm's `error`
  */
-export async function template(helm, values, { release = "zk", args = [] } = {}) {
-  const command = ["template", release, chartDir, "--namespace=prod", "--values=-", ...args];
+export async function template(helm, values, { release = "zk", chart = chartDir, args = [] } = {}) {
+  const command = ["template", release, chart, "--namespace=prod", "--values=-", ...args];
   const { code, stdout, stderr } = await run(helm, command, { input: JSON.stringify(values) });
   if (code !== 0) return { error: stderr };
   // Kubernetes reads YAML 1.1, in which `no` and `y` are booleans.
