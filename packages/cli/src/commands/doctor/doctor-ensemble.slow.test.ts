@@ -236,18 +236,28 @@ test(
   },
 );
 
-for (const { layout, hostOf, portOf, ofStopped } of [
+const basePort = randomInt(20_000, 30_000);
+
+for (const { layout, hostOf, portOf, ofStopped, isWildcard = false } of [
   { layout: "on one host", hostOf: () => 1, portOf: (id: number) => 2180 + id, ofStopped: [] },
   { layout: "with different ports", hostOf: (id: number) => id, portOf: (id: number) => 2180 + id, ofStopped: [] },
   { layout: "with the same port", hostOf: (id: number) => id, portOf: () => 2181, ofStopped: ["not-serving"] },
+  {
+    layout: "that listen on all addresses of one host",
+    hostOf: (id: number) => id,
+    portOf: (id: number) => basePort + id,
+    ofStopped: [],
+    isWildcard: true,
+  },
 ]) {
   test(`members ${layout}, whose lines have no client port, are reported only if they are down`, onLinux, async (t) => {
     const ids = [1, 2, 3];
     const addressOf = (id: number) => `${network}.${hostOf(id)}:${portOf(id)}`;
     const lines = ids.map((id) => `server.${id}=${network}.${hostOf(id)}:288${id}:388${id}`);
     const start = await createServerStarter(t, lines);
+    const bindOf = (id: number) => (isWildcard ? "" : `clientPortAddress=${network}.${hostOf(id)}\n`);
     const startMember = (id: number) =>
-      start(id, `syncLimit=10\nforceSync=no\nclientPortAddress=${network}.${hostOf(id)}\nclientPort=${portOf(id)}\n`);
+      start(id, `syncLimit=10\nforceSync=no\n${bindOf(id)}clientPort=${portOf(id)}\n`);
     // A server that starts after the election is a follower.
     await Promise.all([2, 3].map(startMember));
     await (await connect(addressOf(3))).close();

@@ -105,7 +105,8 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
 
 /**
  * Marks the members as unknown that did not answer at an assumed client port, because they may serve at another one. A
- * voter still counts as down if every follower that the leader reports has been found.
+ * voter still counts as down if every follower that the leader reports has been found. A member is also unknown if
+ * another server answered for it, as when one machine has several addresses.
  */
 function withoutAssumedPorts(
   servers: readonly ServerInfo[],
@@ -113,16 +114,20 @@ function withoutAssumedPorts(
   { hosts, timeoutMs }: ExamineOptions,
 ): Promise<ServerInfo[]> {
   const listed = parseConnectString(hosts).hosts.map(formatHostAndPort);
-  const isAssumed = ({ id, client }: ServerView) =>
-    !listed.includes(client ?? "") && members.some((member) => member.id === id && member.client === undefined);
+  const hasNoPort = ({ id }: ServerView) => members.some((member) => member.id === id && member.client === undefined);
+  const isAssumed = (view: ServerView) => hasNoPort(view) && !listed.includes(view.client ?? "");
+  const isOtherServer = ({ view, settings }: ServerInfo) =>
+    hasNoPort(view) && settings.has("serverId") && Number(settings.get("serverId")) !== view.id;
   const syncedFollowers = servers.find(({ view }) => view.state === "leader")?.metrics.get("synced_followers");
-  const foundFollowers = servers.filter(({ view }) => view.state === "follower").length;
+  const foundFollowers = servers.filter((server) => server.view.state === "follower" && !isOtherServer(server)).length;
   const areAllFound = syncedFollowers !== undefined && syncedFollowers <= foundFollowers;
   return Promise.all(
     servers.map((server) => {
       const { view } = server;
-      if (view.state !== "no answer" || !isAssumed(view) || (areAllFound && view.role === "participant")) return server;
-      return queryServer({ ...view, state: "unknown", client: null }, { timeoutMs });
+      const mayServe = view.state === "no answer" && isAssumed(view) && !(areAllFound && view.role === "participant");
+      if (!mayServe && !isOtherServer(server)) return server;
+      const unread = { isServing: false, version: null, zxid: null, epoch: null, lag: null };
+      return queryServer({ ...view, ...unread, state: "unknown", client: null }, { timeoutMs });
     }),
   );
 }
