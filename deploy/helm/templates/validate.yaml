@@ -129,11 +129,7 @@
 
 {{- /* An adoption writes a new membership. With another size, a quorum of it may lack acknowledged writes. */}}
 {{- with $size := int .Values.adoptServers }}
-  {{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace $name }}
-    {{- if ne (get .spec.selector.matchLabels "app.kubernetes.io/name") "vivarium" }}
-      {{- fail (printf "the StatefulSet %s belongs to another chart; uninstall that release first, which keeps its volumes" $name) }}
-    {{- end }}
-  {{- else }}
+  {{- if not (lookup "apps/v1" "StatefulSet" $.Release.Namespace $name) }}
     {{- $extra := printf "data-%s-%d" $name $size }}
     {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $extra }}
       {{- fail (printf "adoptServers is %d, but PersistentVolumeClaim %s exists too, and may have writes that the others lack; set servers and adoptServers to the old number of voters. If the old ensemble no longer used that claim, delete it" $size $extra) }}
@@ -163,8 +159,8 @@ Kubernetes refuses these changes to a StatefulSet, but only after Helm has chang
 `lookup` finds nothing under `helm template`, and never changes what is rendered.
 */}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-  {{- if not (deepEqual .spec.selector.matchLabels (include "vivarium.selector" (dict "root" $ "component" "voter") | fromYaml)) }}
-    {{- fail (printf "the StatefulSet %s is from another chart, so uninstall that release first; see \"Take over existing volumes\" in docs/operations/kubernetes.md" $name) }}
+  {{- if ne (get .spec.selector.matchLabels "app.kubernetes.io/name") "vivarium" }}
+    {{- fail (printf "the StatefulSet %s belongs to another chart; uninstall that release first, which keeps its volumes, and see \"Take over existing volumes\" in docs/operations/kubernetes.md" $name) }}
   {{- end }}
   {{- if ne .spec.serviceName (include "vivarium.membersService" $) }}
     {{- fail (printf "the StatefulSet %s has the headless Service %s, and bitnami.enabled cannot change after the install; see docs/operations/bitnami.md" $name .spec.serviceName) }}

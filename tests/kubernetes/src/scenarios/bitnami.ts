@@ -41,16 +41,19 @@ export const bitnami: Scenario = {
   async run(testbed) {
     const { namespace, agent } = testbed;
     const release = new Release(namespace, agent, NAME);
-    const uninstall = async () => {
-      await namespace.run("helm", ["uninstall", NAME, "--wait", "--cascade=foreground"]);
+    // With Helm 4.2, `uninstall --wait` can fail at once while the StatefulSet is still terminating.
+    const uninstall = async (name = NAME) => {
+      await namespace.run("helm", ["uninstall", NAME, "--cascade=foreground"]);
+      await namespace.kubectl("wait", `statefulset/${name}`, "--for=delete", "--timeout=5m");
     };
     await namespace.kubectl("create", "secret", "generic", "jaas", `--from-literal=jaas.conf=${JAAS}`);
     await startApache(testbed, MIN_SERVER_ID);
     await shell(testbed, "create", "/private", "data of bob", "sasl:bob:cdrwa");
-    await assert.rejects(release.upgrade(VALUES), /is from another chart/);
+    await assert.rejects(release.upgrade(VALUES), /belongs to another chart/);
 
     await stopApache(testbed);
     const before = await checksums(testbed);
+    await assert.rejects(release.upgrade({ ...VALUES, servers: 1, adoptServers: 1 }), /data-shop-zookeeper-1 exists/);
     for (const [mistake, message] of MISTAKES) {
       testbed.progress(`Install with ${JSON.stringify(mistake)}`);
       const values = { ...VALUES, ...mistake };
@@ -59,7 +62,7 @@ export const bitnami: Scenario = {
       for (const ordinal of values.fullnameOverride === NAME ? ORDINALS : [0]) {
         await release.waitForPrepareLog(`${values.fullnameOverride}-${ordinal}`, message);
       }
-      await uninstall();
+      await uninstall(values.fullnameOverride);
     }
     assert.equal(await checksums(testbed), before);
     testbed.report("With wrong values, the pods refused to start, and changed no file.");
