@@ -17,6 +17,7 @@ import {
   restoreDirectory,
   takeBackup,
 } from "./index.ts";
+import { manifestText, readManifest } from "./manifest.ts";
 import { clock, newDisk, SmallServer, START_MS } from "./testing/small-server.ts";
 
 const key = new BackupKey(Buffer.from("0123456789abcdef0123456789abcdef\n"), "key");
@@ -236,6 +237,19 @@ test("each kind of damage is detected and reported", async () => {
   await assert.rejects(load(null), /is encrypted.*--key-file/);
   await load();
 });
+
+for (const field of ["clusterId", "accepted", "alarmZxid"]) {
+  test(`a manifest that lacks ${field} is damaged`, async () => {
+    const disk = newDisk();
+    const server = await SmallServer.start(disk);
+    await server.create(1);
+    const { backup } = await backUp(disk);
+    const text = manifestText(backup.manifest, null);
+    assert.deepEqual(readManifest(text, "backup.json", null), backup.manifest);
+    const incomplete = JSON.stringify({ ...JSON.parse(text), [field]: undefined });
+    assert.throws(() => readManifest(incomplete, "backup.json", null), /backup.json is damaged/);
+  });
+}
 
 test("a run whose directory syncs start to fail leaves nothing that looks like a damaged backup", async () => {
   const disk = newDisk();

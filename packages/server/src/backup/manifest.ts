@@ -172,12 +172,12 @@ function parse(text: string, path: string): Record<string, unknown> {
 function manifestOf(fields: Fields): Manifest {
   const snapshot = fields.object("snapshot");
   const last = fields.isNull("last") ? null : fields.object("last");
-  const accepted = fields.has("accepted") ? fields.object("accepted") : null;
+  const accepted = fields.isNull("accepted") ? null : fields.object("accepted");
   return {
     origin: fields.text("origin"),
     begunMs: fields.time("begun"),
     checkedMs: fields.time("checked"),
-    clusterId: fields.has("clusterId") ? fields.text("clusterId") : null,
+    clusterId: fields.isNull("clusterId") ? null : fields.text("clusterId"),
     history: fields.text("history"),
     committed: fields.zxid("committed"),
     snapshot: {
@@ -203,7 +203,7 @@ function manifestOf(fields: Fields): Manifest {
     },
     logStarts: fields.zxids("logStarts"),
     accepted: accepted && { zxid: accepted.zxid("zxid"), treeDigest: accepted.digest("digest") },
-    alarmZxid: fields.has("alarmZxid") ? fields.zxid("alarmZxid") : null,
+    alarmZxid: fields.isNull("alarmZxid") ? null : fields.zxid("alarmZxid"),
     landmarks: fields.texts("landmarks"),
     keyId: fields.isNull("keyId") ? null : fields.text("keyId"),
   };
