@@ -82,7 +82,7 @@ test("admin.needClientAuth requires a trusted certificate, whose subject is used
     String(problems(fixture)),
     /no certificate, but admin\.needClientAuth requires one,its certificate is not trusted/,
   );
-  // Repeat, because closing the socket underneath TLS used to crash the process only occasionally.
+  // Repeat, because closing the socket underneath TLS crashes the process only occasionally.
   for (let i = 0; i < 20; i++) {
     for (const identity of [{}, { as: "untrusted.pem" }])
       assert.equal(await send(fixture, "https:/commands/ruok", identity), "closed");

@@ -110,7 +110,7 @@ async function removeFromServer(core: ClientCore, watch: PersistentWatch): Promi
   try {
     await sendRemove(core, watch.fullPath, watch.recursive ? WatcherType.PersistentRecursive : WatcherType.Persistent);
   } catch (error) {
-    // Older servers support only the type "any", which is safe to send if no other watch needs the path.
+    // Older Apache servers support only the type "any", which is safe to send if no other watch needs the path.
     const unknownType = error instanceof MarshallingError || error instanceof BadArgumentsError;
     if (!unknownType || watches.hasWatch(watch.fullPath) || queue.willWatch(watch.fullPath)) return;
     await sendRemove(core, watch.fullPath, WatcherType.Any).catch(() => undefined);

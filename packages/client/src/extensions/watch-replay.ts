@@ -108,7 +108,7 @@ export function replayEvents(
   runNext();
 }
 
-/** The replay of watchers that are at the same zxid and fit into one request. */
+/** The watch replay for watchers that are at the same zxid and fit into one request. */
 class Replay {
   pathBytes = 0;
   readonly #sinceZxid: Zxid;

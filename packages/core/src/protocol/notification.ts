@@ -3,7 +3,7 @@
  *
  *   state | leader | zxid | electionEpoch | peerEpoch | version | configLen | config
  *
- * Older servers stop after electionEpoch (28 bytes) or send no version (40 bytes).
+ * Older Apache servers stop after electionEpoch (28 bytes) or send no version (40 bytes).
  *
  * @see FastLeaderElection
  */
@@ -26,7 +26,7 @@ export interface Notification {
   /** The proposed leader's current epoch. */
   peerEpoch: number;
   /**
-   * The version of the notification format, currently 2. It is 0 from old servers, which compare votes by leader only.
+   * The version of the notification format, currently 2. It is 0 from old Apache servers, which compare votes by leader only.
    */
   version: number;
   /** The sender's committed membership as text, or null. */

@@ -168,7 +168,7 @@ export const LearnerInfo = record({
 });
 export type LearnerInfo = Infer<typeof LearnerInfo>;
 
-/** Reads LearnerInfo, including the shorter forms of older learners: without configVersion, or with only the ID. */
+/** Reads LearnerInfo, including the shorter forms of older Apache learners: without configVersion, or with only the ID. */
 export function readLearnerInfo(data: BorrowedBytes): LearnerInfo {
   const reader = new BorrowedReader(data);
   const serverid = reader.number();

@@ -74,7 +74,7 @@ export class Membership {
    */
   #peerProposal: VersionedMembership | null = null;
   /**
-   * The membership of this term's leader, from NEWLEADER. Null until then, and with old leaders that do not send it.
+   * The membership of this term's leader, from NEWLEADER. Null until then, and with old Apache leaders, which omit it.
    */
   #leaderMembership: VersionedMembership | null = null;
 

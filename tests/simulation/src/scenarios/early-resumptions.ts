@@ -139,7 +139,7 @@ const readsBeforeLoss = MEMBERS.map(
   }),
 );
 
-/** Makes all learners but an observer master behave like those of Apache ZooKeeper or of an earlier release. */
+/** Makes all learners but an observer master behave like those of Apache ZooKeeper. */
 const WITHOUT_CAPABILITY: readonly Edit[] = [
   READS_DO_NOT_WAIT,
   {
