@@ -39,7 +39,7 @@ for (const name of [
     const server = await TestServer.start();
     t.after(() => server.stop());
     const examples = blocksOf(read(page)).flatMap(({ language, code }) => (language === "js" ? [code] : []));
-    assert.ok(examples.length > 1);
+    assert.ok(examples.length > 2);
     const file = join((await createSandbox(t)).folder, "page.mjs");
     writeFileSync(file, adaptTo(server, examples.join("")));
     // The examples print results, and some expire a session, about which the client warns.

@@ -50,7 +50,7 @@ export function digestAlarmText({ state, zxid, isInherited }: DigestAlarmRecord)
   const at = `at zxid 0x${zxidHex(zxid)}`;
   if (state === "mismatch" && isInherited) return `it has synced from a server whose digest alarm opened ${at}`;
   if (state === "mismatch") return `the tree did not match the digest in the log ${at}`;
-  if (state === "gap") return `its replay may have crossed a gap in the log before zxid 0x${zxidHex(zxid)}`;
+  if (state === "gap") return `its log replay may have crossed a gap in the log before zxid 0x${zxidHex(zxid)}`;
   return `it is quarantined because its ${DIGEST_ALARM_FILE} file is invalid`;
 }
 

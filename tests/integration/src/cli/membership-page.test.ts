@@ -120,4 +120,9 @@ test("the commands in docs/operations/membership.md work", { skip: process.platf
 
   await run("Remove a server");
   assert.equal(await voters(4), "3,4");
+
+  await Promise.all([...running.values()].map((server) => server.stop()));
+  await run("Recover from permanent quorum loss", [1, 0], serverDirectory(4));
+  await restart(4);
+  assert.equal(await voters(4), "4");
 });

@@ -432,7 +432,7 @@ for (const [role, id, expected] of [
     await ensemble.run(SETTLE_MS);
     assert.deepEqual([victim.role, states(ensemble)], [role, expected]);
     const reasons = victim.logs.records.map(({ fields }) => fields["reason"]);
-    assert.ok(reasons.includes("its replay may have crossed a gap in the log before zxid 0x200000001"));
+    assert.ok(reasons.includes("its log replay may have crossed a gap in the log before zxid 0x200000001"));
     assert.match(await ensemble.fourLetterWord(victim, "mntr"), /^zk_digest_alarm_gap\t1$/m);
     await assertServes(ensemble, ensemble.member(2), ["/lost"]);
   });
