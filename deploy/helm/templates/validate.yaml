@@ -129,10 +129,10 @@
 
 {{- /* An adoption writes a new membership. With another size, a quorum of it may lack acknowledged writes. */}}
 {{- with $size := int .Values.adoptServers }}
-  {{- if not (lookup "apps/v1" "StatefulSet" $.Release.Namespace $name) }}
+  {{- if not (lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-state" $name) | dig "data" "clusterId" "") }}
     {{- $extra := printf "data-%s-%d" $name $size }}
     {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $extra }}
-      {{- fail (printf "adoptServers is %d, but PersistentVolumeClaim %s exists too, and may have writes that the others lack; set servers and adoptServers to the old number of voters. If the old ensemble no longer used that claim, delete it" $size $extra) }}
+      {{- fail (printf "adoptServers is %d, but PersistentVolumeClaim %s exists too, and may have writes that the others lack; set servers and adoptServers to the old number of voters. If the old ensemble no longer used that claim, delete it. If this chart has adopted the volumes before, remove adoptServers instead" $size $extra) }}
     {{- end }}
     {{- $missing := list }}
     {{- range until $size }}
@@ -143,7 +143,7 @@
     {{- end }}
     {{- /* If all are missing, this may be `helm template`. The pods then refuse to start an empty cluster. */}}
     {{- if and $missing (lt (len $missing) $size) }}
-      {{- fail (printf "adoptServers is %d, but these PersistentVolumeClaims do not exist: %s; set servers and adoptServers to the old number of voters. If a volume was lost, first let the old ensemble replace it" $size (join ", " $missing)) }}
+      {{- fail (printf "adoptServers is %d, but these PersistentVolumeClaims do not exist: %s; set servers and adoptServers to the old number of voters. If a volume was lost, first let the old ensemble replace it. If this chart has adopted the volumes before, remove adoptServers instead" $size (join ", " $missing)) }}
     {{- end }}
   {{- end }}
 {{- end }}
@@ -159,7 +159,7 @@ Kubernetes refuses these changes to a StatefulSet, but only after Helm has chang
 `lookup` finds nothing under `helm template`, and never changes what is rendered.
 */}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-  {{- if ne (get .spec.selector.matchLabels "app.kubernetes.io/name") "vivarium" }}
+  {{- if ne (dig "matchLabels" "app.kubernetes.io/name" "" .spec.selector) "vivarium" }}
     {{- fail (printf "the StatefulSet %s belongs to another chart; uninstall that release first, which keeps its volumes, and see \"Take over existing volumes\" in docs/operations/kubernetes.md" $name) }}
   {{- end }}
   {{- if ne .spec.serviceName (include "vivarium.membersService" $) }}

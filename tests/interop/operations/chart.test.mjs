@@ -591,13 +591,16 @@ test("Bitnami's layout keeps that chart's names, and reused values need not ment
 
 /** Starts an API server that has only the given resources, and returns the options with which `lookup` reads it. */
 async function clusterWith(t, resources) {
-  const kindsOf = (groupVersion, name, kind) => ({ groupVersion, resources: [{ name, kind, namespaced: true }] });
+  const kindsOf = (groupVersion, ...kinds) => ({
+    groupVersion,
+    resources: kinds.map((kind) => ({ name: `${kind.toLowerCase()}s`, kind, namespaced: true })),
+  });
   const responses = {
     "/version": { major: "1", minor: "33", gitVersion: "v1.33.0" },
     "/api": { versions: ["v1"] },
     "/apis": { groups: [] },
-    "/api/v1": kindsOf("v1", "persistentvolumeclaims", "PersistentVolumeClaim"),
-    "/apis/apps/v1": kindsOf("apps/v1", "statefulsets", "StatefulSet"),
+    "/api/v1": kindsOf("v1", "PersistentVolumeClaim", "ConfigMap"),
+    "/apis/apps/v1": kindsOf("apps/v1", "StatefulSet"),
   };
   const server = createServer((request, response) => {
     const path = request.url?.split("?")[0] ?? "";
@@ -624,20 +627,27 @@ const statefulSetOf = (chart) => ({
   },
 });
 
-for (const { size, claims, chart, error = /^$/ } of [
+for (const { size, claims, chart, clusterId, error = /^$/ } of [
   { size: 3, claims: [0, 1, 2] },
   { size: 1, claims: [0, 1, 2], error: /adoptServers is 1, but PersistentVolumeClaim data-zk-1 exists/ },
   { size: 3, claims: [0, 1, 2, 3, 4], error: /data-zk-3 exists/ },
   { size: 3, claims: [0], error: /adoptServers is 3, but .*data-zk-1, data-zk-2/ },
   // The pods refuse to start an empty cluster, and `helm template` finds no claim either.
   { size: 3, claims: [] },
-  { size: 3, claims: [0, 1, 3], chart: "vivarium" },
+  { size: 3, claims: [0, 1, 3], chart: "vivarium", clusterId: "A" },
+  // An upgrade that corrects an install without adoptServers.
+  { size: 1, claims: [0, 1, 2], chart: "vivarium", error: /data-zk-1 exists.*remove adoptServers/ },
   { size: 3, claims: [0, 1, 2], chart: "zookeeper", error: /belongs to another chart/ },
 ]) {
-  test(`adoptServers is compared with the cluster: ${JSON.stringify({ size, claims, chart })}`, async (t) => {
+  test(`adoptServers is compared with the cluster: ${JSON.stringify({ size, claims, chart, clusterId })}`, async (t) => {
     const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim" };
     const resources = Object.fromEntries(claims.map((ordinal) => [`data-zk-${ordinal}`, claim]));
-    const options = await clusterWith(t, { ...resources, zk: chart && statefulSetOf(chart) });
+    const state = { apiVersion: "v1", kind: "ConfigMap", data: clusterId && { clusterId } };
+    const options = await clusterWith(t, {
+      ...resources,
+      zk: chart && statefulSetOf(chart),
+      "zk-state": chart && state,
+    });
     const result = await template(helm, { bitnami: { enabled: true }, servers: size, adoptServers: size }, options);
     assert.match(result.error ?? "", error);
   });

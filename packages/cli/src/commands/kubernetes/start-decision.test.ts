@@ -119,7 +119,7 @@ const cases: [string, Partial<Situation>, RegExp][] = [
   ["Bitnami's ID on an adopted volume", { bitnamiFirstId: 2, volume: data({ myid: "2" }), state: state("A") }, /^refuse .*belongs to server 2/],
   ["adopted data is recorded first", { adoptServers: 3, volume: data({ record: undefined }) }, /^record A/],
   ["adoption needs the API server", { adoptServers: 3, volume: data({ record: undefined }), apiProblem }, /^wait/],
-  ["the previous chart's data", { adoptServers: 3, volume: data({ record: undefined }), state: state("A") }, /^adopt A 3/],
+  ["another chart's data", { adoptServers: 3, volume: data({ record: undefined }), state: state("A") }, /^adopt A 3/],
   ["Apache's data", { adoptServers: 1, volume: data({ myid: undefined, clusterId: undefined, record: undefined }), state: state("unknown") }, /^adopt unknown 1/],
   ["Apache's data in a release with a cluster", { adoptServers: 3, volume: data({ clusterId: undefined, record: undefined }), state: state("A") }, /^refuse .*another cluster/],
 

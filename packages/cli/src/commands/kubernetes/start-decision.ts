@@ -217,7 +217,7 @@ function stepWithData(situation: Situation, volume: VolumeWithData): Step {
   if (idProblem !== undefined) return refuse(idProblem);
   if (record === undefined && id > adoptServers) {
     return refuse(
-      `the volume has data that this chart did not create, from an earlier chart or from Apache ZooKeeper. To take it over, set adoptServers to the number of voters that have such data${adoptServers > 0 ? ` (it is ${adoptServers}, but this pod is server ${id})` : ""}. ${discardAdvice(situation)}`,
+      `the volume has data that this chart did not create, such as that of Apache ZooKeeper. To take it over, set adoptServers to the number of voters that have such data${adoptServers > 0 ? ` (it is ${adoptServers}, but this pod is server ${id})` : ""}. ${discardAdvice(situation)}`,
     );
   }
   // Apache ZooKeeper has no watermark, so a server would start from the snapshot without noticing the loss.
