@@ -34,6 +34,7 @@ const excluded = [
   "*/testdata/*",
   "examples/bindings",
   "tests/interop",
+  "tests/kubernetes/local-kubernetes.sh",
   "scripts/version.mjs",
 ];
 const search = spawnSync("git", ["grep", "-lIwF", version, "--", ...excluded.map((path) => `:!${path}`)], {
