@@ -16,3 +16,8 @@ export function describeDamage(error: DamagedDataError): string {
 export function isDigestError({ message }: LogRecord): boolean {
   return message === DIGEST_ERRORS.mismatch || message === DIGEST_ERRORS.alarm;
 }
+
+/** Whether a logged error names one of these corrupt logs. A leader finds the corruption when it reads one for a learner. */
+export function isCorruptLogError({ fields }: LogRecord, paths: ReadonlySet<string>): boolean {
+  return paths.has(String(fields?.["file"]));
+}

@@ -20,7 +20,7 @@ import {
 import type { DataTree } from "@vivarium/server/internal/tree";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import type { LeaderChecker } from "../checkers/leaders.ts";
-import { describeDamage, isDigestError } from "../checkers/server-errors.ts";
+import { describeDamage, isCorruptLogError, isDigestError } from "../checkers/server-errors.ts";
 import { ServerView } from "../checkers/server-view.ts";
 import { violation } from "../checkers/violation.ts";
 import type { Process } from "../environment/event-loop.ts";
@@ -426,7 +426,7 @@ export class ServerNode {
 
   #explains(error: LogRecord): boolean {
     if (error.message === HANDSHAKE_EXCEPTION_MESSAGE || error.message === COMMAND_EXCEPTION_MESSAGE) return false;
-    if (this.#expectsErrors) return true;
+    if (this.#expectsErrors || isCorruptLogError(error, this.corruptedLogs)) return true;
     return this.alarmCauses.has("wrong digest") && isDigestError(error);
   }
 
