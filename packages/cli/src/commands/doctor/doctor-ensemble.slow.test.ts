@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { copyFile, mkdir, writeFile } from "node:fs/promises";
-import { type AddressInfo, createServer } from "node:net";
+import { type AddressInfo, createConnection, createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -346,6 +346,41 @@ test("a leader that still answers srvr but creates no session is reported as hav
   await once(leader, "listening");
   const diagnosis = await examine(`127.0.0.1:${(leader.address() as AddressInfo).port}`, "--timeout", "5000");
   assert.deepEqual([diagnosis.code, kindsOf(diagnosis)], [1, ["no-quorum"]]);
+});
+
+test("a server that becomes reachable after the first connection attempt has a quorum", onLinux, async (t) => {
+  const cases = [
+    { name: "and its tree is read", settings: "", code: 0, unchecked: /^$/ },
+    {
+      name: "and a refusal of the session is reported",
+      settings: "enforce.auth.enabled=true\nenforce.auth.schemes=digest\n",
+      code: 5,
+      unchecked: /The server refused this client/,
+    },
+  ];
+  for (const { name, settings, code, unchecked } of cases) {
+    await t.test(name, async (t) => {
+      const start = await createServerStarter(t, [`clientPortAddress=${network}.1`, "clientPort=2181"]);
+      await start(1, `forceSync=no\nautopurge.purgeInterval=1\n${settings}`);
+      // Simulates a stale DNS entry: the proxy ignores all connections until it receives the first `srvr`.
+      let isReachable = false;
+      const proxy = createServer((socket) => {
+        socket.on("error", () => {});
+        socket.once("data", (bytes) => {
+          isReachable ||= String(bytes).startsWith("srvr");
+          if (!isReachable) return;
+          const upstream = createConnection(2181, `${network}.1`).on("error", () => socket.destroy());
+          upstream.write(bytes);
+          socket.pipe(upstream).pipe(socket);
+        });
+      }).listen(0, "127.0.0.1");
+      t.after(() => proxy.close());
+      await once(proxy, "listening");
+      const diagnosis = await examine(`127.0.0.1:${(proxy.address() as AddressInfo).port}`, "--timeout", "5000");
+      assert.deepEqual([kindsOf(diagnosis), diagnosis.code], [[], code]);
+      assert.match(diagnosis.unchecked?.join() ?? "", unchecked);
+    });
+  }
 });
 
 test("a quorum certificate without clientAuth is found after a reload, and in the files", onLinux, async (t) => {

@@ -41,7 +41,11 @@ export interface ExamineOptions {
 }
 
 /** Checks a running ensemble: the state that its servers report, and its tree. Nothing is changed. */
-export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis> {
+export function checkEnsemble(options: ExamineOptions): Promise<Diagnosis> {
+  return checkWithNewSession(options, { mayRetry: true });
+}
+
+async function checkWithNewSession(options: ExamineOptions, { mayRetry }: { mayRetry: boolean }): Promise<Diagnosis> {
   const { hosts, identity, timeoutMs, maxNodes } = options;
   const zk = new ZooKeeper(hosts, { ...COMMAND_CLIENT_OPTIONS, ...identity, requestTimeoutMs: timeoutMs });
   try {
@@ -61,7 +65,15 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     // Servers with a stalled disk can have a quorum, and still be unable to create this command's session.
     const isOnlyStalled =
       servers.every(({ view }) => view.isServing) && findings.some(({ kind }) => kind === "stalled-disk");
-    if (config === undefined && !isOnlyStalled && !isRefused) findings.push(noQuorum(hosts, problems));
+    if (config === undefined && !isOnlyStalled && !isRefused) {
+      // The servers were queried after the attempt to create a session had failed. An election may have ended since, or
+      // a DNS entry expired. Only a session proves a quorum: a leader without followers keeps serving for a while.
+      if (mayRetry && servers.some(({ view }) => view.isServing)) {
+        await zk.close();
+        return await checkWithNewSession(options, { mayRetry: false });
+      }
+      findings.push(noQuorum(hosts, problems));
+    }
     findings.push(...sessionFindings(members, Date.now()));
     const refused = servers.filter((server) => server.refused.length > 0);
     const notes = refused.map(
