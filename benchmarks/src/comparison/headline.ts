@@ -47,8 +47,8 @@ const README_HEADLINES: Headlines = [
   ],
   ["failover.hung.writing.median", "The leader hangs: the same pause"],
   [
-    "crowd.killed.expired",
-    "The leader is killed under a crowd of 9,000 TLS clients (1 GiB per server, `fastFailover`): expired sessions",
+    "crowd.killed.unrecovered",
+    "The leader is killed under a crowd of 9,000 TLS clients (1 GiB per server, `fastFailover`): clients that did not recover",
   ],
   ["crowd.killed.pause", "The longest pause of a write in that crowd"],
   ["ensemble.500.reads", "Reads of 1 KiB from 500 connections, one request in flight each"],
@@ -76,11 +76,11 @@ export const REASONS: readonly Reason[] = [
       `When the leader is killed, writes through the other servers pause for **${vivarium}** (median, with \`fastFailover\`), against ${apache} on Apache ZooKeeper.`,
   },
   {
-    key: "crowd.killed.expired",
+    key: "failover.hung.writing.lostSession",
     title: "Fewer lost sessions",
-    page: "reference/performance.md#thousands-of-clients",
+    page: "reference/performance.md#incidents",
     claim: (vivarium, apache) =>
-      `When the leader is killed while 9,000 TLS clients are connected, **${vivarium} sessions** expire (1 GiB per server, with \`fastFailover\`), against ${apache} on Apache.`,
+      `When the leader hangs, **${vivarium} of 24** clients that write through the other servers lose their session (with \`fastFailover\`), against ${apache} on Apache.`,
   },
   {
     key: "ensemble.500.reads",
