@@ -1,5 +1,5 @@
 /** The clients of the `crowd` suite. They use `LoadSession`, so that one process can play thousands of them. */
-import { setTimeout as wait } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as wait } from "node:timers/promises";
 import type { Writer } from "@vivarium/core/jute";
 import {
   CreateMode,
@@ -36,6 +36,7 @@ export class CrowdClients {
   readonly deployment: Deployment;
   readonly #znodes: number;
   readonly #clients: CrowdClient[] = [];
+  #lastTurnToConnect = Promise.resolve();
 
   /** @param znodes The size of the tree, in which the clients watch znodes. */
   constructor(deployment: Deployment, znodes: number) {
@@ -50,6 +51,16 @@ export class CrowdClients {
     const client = new CrowdClient(this, index, [0, ...own].map(filledPath));
     this.#clients.push(client);
     return client.start();
+  }
+
+  /**
+   * Waits until a client may start a connection attempt, which one does in each event-loop turn. With thousands of TLS
+   * handshakes in one turn, this process would miss the timeouts of its own clients, whatever the server does. The number of
+   * attempts in progress has no limit, so a server that is slower than this process still gets all of them at once.
+   */
+  turnToConnect(): Promise<void> {
+    this.#lastTurnToConnect = this.#lastTurnToConnect.then(() => nextTurn());
+    return this.#lastTurnToConnect;
   }
 
   /** Waits until each client has completed a new write. At the deadline, returns the number of those that have not. */
@@ -141,6 +152,8 @@ class CrowdClient {
         await wait(Math.random() * MAX_BACKOFF_MS);
         this.#member = Math.floor(Math.random() * this.#crowd.deployment.addresses.length);
       }
+      await this.#crowd.turnToConnect();
+      if (this.#crowd.isStopped) break;
       try {
         await this.#openAndRestore();
         break;

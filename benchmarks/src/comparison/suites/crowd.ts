@@ -1,4 +1,5 @@
 /** Measures incidents of an ensemble at production size, in containers. benchmarks/README.md has the method. */
+import { monitorEventLoopDelay } from "node:perf_hooks";
 import { megabytes, seconds } from "../../../../packages/cli/dist/load-generator/index.js";
 import { CrowdClients } from "../crowd-clients.ts";
 import { CrowdTally } from "../crowd-tally.ts";
@@ -88,6 +89,8 @@ async function measure(scene: Scene): Promise<void> {
   const { context, deployment, clients } = scene;
   const bound = scaledCount(context.scale, CLIENTS);
   context.setStatus("starting the clients");
+  const stalls = monitorEventLoopDelay();
+  stalls.enable();
   const add = (from: number, to: number) => Promise.all(Array.from({ length: to - from }, () => clients.add()));
   // These clients reconnect, so a disconnection does not end the growth.
   const { count } = await grow({ hasLostClient: false }, { bound, step: CLIENTS_PER_STEP, add });
@@ -96,6 +99,9 @@ async function measure(scene: Scene): Promise<void> {
   for (const incident of INCIDENTS) {
     if (!(await measureIncident(scene, incident))) break;
   }
+  stalls.disable();
+  // If this is near a timeout of the clients, the other rows measure the load generator instead of the servers.
+  context.record(seconds("crowd.generator", "crowd: longest stall of the load generator", stalls.max / 1e9));
   context.record(megabytes("crowd.peak", "crowd: peak memory of a member", deployment.peakMegabytes));
   if (deployment.hasLostServer) context.remark("in the crowd, a member that was not stopped was killed or exited");
 }
