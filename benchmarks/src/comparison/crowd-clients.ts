@@ -17,7 +17,7 @@ import { filledPath } from "./suites/memory.ts";
 
 const SESSION_TIMEOUT_MS = 30_000;
 /** The timeouts and the backoff are those of Apache's Java client with three servers. */
-const CONNECT_TIMEOUT_MS = SESSION_TIMEOUT_MS / 3;
+export const CONNECT_TIMEOUT_MS = SESSION_TIMEOUT_MS / 3;
 const READ_TIMEOUT_MS = (SESSION_TIMEOUT_MS * 2) / 3;
 const MAX_BACKOFF_MS = 1000;
 const WRITE_INTERVAL_MS = 5000;
@@ -55,12 +55,14 @@ export class CrowdClients {
 
   /**
    * Waits until a client may start a connection attempt, which one does in each event-loop turn. With thousands of TLS
-   * handshakes in one turn, this process would miss the timeouts of its own clients, whatever the server does. The number of
-   * attempts in progress has no limit, so a server that is slower than this process still gets all of them at once.
+   * handshakes in one turn, this process would miss the timeouts of its connected clients, whatever the servers do.
+   * The servers do not cause this wait directly, and a real client does not have it, so the tally reports it.
    */
-  turnToConnect(): Promise<void> {
+  async turnToConnect(): Promise<void> {
+    const fromMs = performance.now();
     this.#lastTurnToConnect = this.#lastTurnToConnect.then(() => nextTurn());
-    return this.#lastTurnToConnect;
+    await this.#lastTurnToConnect;
+    this.tally.addGeneratorWait({ fromMs, toMs: performance.now() });
   }
 
   /** Waits until each client has completed a new write. At the deadline, returns the number of those that have not. */

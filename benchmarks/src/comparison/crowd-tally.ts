@@ -1,3 +1,8 @@
+interface Wait {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
 /** Counts what the clients of the `crowd` suite experience during one incident. */
 export class CrowdTally {
   /** Lost connections to members that the benchmark had not stopped. */
@@ -6,6 +11,7 @@ export class CrowdTally {
   bystanders = 0;
   expiredSessions = 0;
   #longestPauseMs = 0;
+  #longestGeneratorWaitMs = 0;
   readonly #startMs: number;
   readonly #stopped = new Set<number>();
   #lastStopMs = Number.POSITIVE_INFINITY;
@@ -30,9 +36,23 @@ export class CrowdTally {
     if (openedMs < this.#lastStopMs) this.bystanders++;
   }
 
-  /** Adds the time for which a client waited for a write. The part before the incident does not count. */
-  addPause({ fromMs, toMs }: { fromMs: number; toMs: number }): void {
-    this.#longestPauseMs = Math.max(this.#longestPauseMs, toMs - Math.max(fromMs, this.#startMs));
+  /** Adds the time for which a client waited for a write. */
+  addPause(wait: Wait): void {
+    this.#longestPauseMs = Math.max(this.#longestPauseMs, this.#durationMs(wait));
+  }
+
+  /** Adds the time for which a client waited for the load generator to start its connection attempt. */
+  addGeneratorWait(wait: Wait): void {
+    this.#longestGeneratorWaitMs = Math.max(this.#longestGeneratorWaitMs, this.#durationMs(wait));
+  }
+
+  /** The part before the incident does not count. */
+  #durationMs({ fromMs, toMs }: Wait): number {
+    return toMs - Math.max(fromMs, this.#startMs);
+  }
+
+  get longestGeneratorWaitMs(): number {
+    return this.#longestGeneratorWaitMs;
   }
 
   get longestPauseMs(): number {

@@ -1,7 +1,6 @@
 /** Measures incidents of an ensemble at production size, in containers. benchmarks/README.md has the method. */
-import { monitorEventLoopDelay } from "node:perf_hooks";
 import { megabytes, seconds } from "../../../../packages/cli/dist/load-generator/index.js";
-import { CrowdClients } from "../crowd-clients.ts";
+import { CONNECT_TIMEOUT_MS, CrowdClients } from "../crowd-clients.ts";
 import { CrowdTally } from "../crowd-tally.ts";
 import { type Deployment, withDeployedEnsemble } from "../deployment.ts";
 import { counted, ENDINGS, grow, growTree } from "../grow.ts";
@@ -89,8 +88,6 @@ async function measure(scene: Scene): Promise<void> {
   const { context, deployment, clients } = scene;
   const bound = scaledCount(context.scale, CLIENTS);
   context.setStatus("starting the clients");
-  const stalls = monitorEventLoopDelay();
-  stalls.enable();
   const add = (from: number, to: number) => Promise.all(Array.from({ length: to - from }, () => clients.add()));
   // These clients reconnect, so a disconnection does not end the growth.
   const { count } = await grow({ hasLostClient: false }, { bound, step: CLIENTS_PER_STEP, add });
@@ -99,9 +96,6 @@ async function measure(scene: Scene): Promise<void> {
   for (const incident of INCIDENTS) {
     if (!(await measureIncident(scene, incident))) break;
   }
-  stalls.disable();
-  // If this is near a timeout of the clients, the other rows measure the load generator instead of the servers.
-  context.record(seconds("crowd.generator", "crowd: longest stall of the load generator", stalls.max / 1e9));
   context.record(megabytes("crowd.peak", "crowd: peak memory of a member", deployment.peakMegabytes));
   if (deployment.hasLostServer) context.remark("in the crowd, a member that was not stopped was killed or exited");
 }
@@ -137,7 +131,7 @@ async function restart({ deployment, ensemble, clients }: Scene, server: Running
 
 async function recordOutcome({ context, clients }: Scene, incident: Omit<Incident, "run">): Promise<void> {
   const unrecovered = await clients.untilRecovered(RECOVERY_DEADLINE_MS);
-  const { disconnections, bystanders, expiredSessions, longestPauseMs } = clients.tally;
+  const { disconnections, bystanders, expiredSessions, longestPauseMs, longestGeneratorWaitMs } = clients.tally;
   const [key, title] = [`crowd.${incident.key}`, `crowd, ${incident.title}`];
   const results = [
     counted(
@@ -150,6 +144,11 @@ async function recordOutcome({ context, clients }: Scene, incident: Omit<Inciden
     counted(`${key}.expired`, `${title}: expired sessions`, "less", expiredSessions),
     counted(`${key}.unrecovered`, `${title}: clients that had not recovered`, "less", unrecovered),
     seconds(`${key}.pause`, `${title}: longest pause`, longestPauseMs / 1000),
+    seconds(`${key}.generator`, `${title}: longest wait for the load generator`, longestGeneratorWaitMs / 1000),
   ];
   for (const result of results) context.record(result);
+  if (longestGeneratorWaitMs > CONNECT_TIMEOUT_MS)
+    context.remark(
+      `the load generator was too slow for the crowd in "${incident.title}", which adds pauses and expiries`,
+    );
 }
