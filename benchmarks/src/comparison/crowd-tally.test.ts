@@ -29,3 +29,11 @@ test("the longest pause excludes the time before the incident", () => {
   tally.addPause({ fromMs: 2000, toMs: 2100 });
   assert.equal(tally.longestPauseMs, 300);
 });
+
+test("the waits for the load generator are counted apart from the pauses", () => {
+  const tally = new CrowdTally(1000);
+  tally.addPause({ fromMs: 1000, toMs: 1900 });
+  tally.addGeneratorWait({ fromMs: 0, toMs: 1200 });
+  tally.addGeneratorWait({ fromMs: 1500, toMs: 1600 });
+  assert.deepEqual([tally.longestPauseMs, tally.longestGeneratorWaitMs], [900, 200]);
+});

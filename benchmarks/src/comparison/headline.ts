@@ -47,10 +47,10 @@ const README_HEADLINES: Headlines = [
   ],
   ["failover.hung.writing.median", "The leader hangs: the same pause"],
   [
-    "crowd.killed.unrecovered",
-    "The leader is killed under a crowd of 9,000 TLS clients (1 GiB per server, `fastFailover`): clients that did not recover",
+    // On two cores, the load generator determines the crowd's pauses and expiries, so they are not headlines.
+    "crowd.killed.disconnections",
+    "The leader is killed under a crowd of 9,000 TLS clients (1 GiB per server, `fastFailover`): disconnections from the other servers",
   ],
-  ["crowd.killed.pause", "The longest pause of a write in that crowd"],
   ["ensemble.500.reads", "Reads of 1 KiB from 500 connections, one request in flight each"],
   ["ensemble.500.writes", "Writes from those connections"],
   ["ensemble.tls.99.reads", "Reads from 99 such connections, with mutual TLS"],

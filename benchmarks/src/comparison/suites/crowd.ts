@@ -90,7 +90,9 @@ async function measure(scene: Scene): Promise<void> {
   context.setStatus("starting the clients");
   const add = (from: number, to: number) => Promise.all(Array.from({ length: to - from }, () => clients.add()));
   // These clients reconnect, so a disconnection does not end the growth.
-  const { count } = await grow({ hasLostClient: false }, { bound, step: CLIENTS_PER_STEP, add });
+  // Nor does the total time, because the incidents are comparable only with the same number of clients.
+  const plan = { bound, step: CLIENTS_PER_STEP, add, totalDeadlineMs: Number.POSITIVE_INFINITY };
+  const { count } = await grow({ hasLostClient: false }, plan);
   context.record(counted("crowd.clients", `crowd: clients, of ${bound.toLocaleString("en-US")}`, "more", count));
   await recordOutcome(scene, { key: "start", title: "the clients start" });
   for (const incident of INCIDENTS) {
