@@ -3,10 +3,9 @@
 //   hosts     the hosts file from `Links`, which routes the traffic between servers through proxies
 
 import dns from "node:dns/promises";
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
-import { getHeapCodeStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { sampleResources } from "./resources.mjs";
 
 const parameters = new URL(import.meta.url).searchParams;
 
@@ -19,22 +18,5 @@ if (parameters.has("hosts")) {
   syncBuiltinESMExports();
 }
 
-setFlagsFromString("--expose-gc");
-const collectGarbage = runInNewContext("gc");
-
-setInterval(
-  () => {
-    collectGarbage();
-    // Compiled code does not count, because V8 keeps optimizing for a long time under a light load.
-    const codeBytes = getHeapCodeStatistics().code_and_metadata_size;
-    const { heapUsed, external, rss } = process.memoryUsage();
-    const sample = {
-      live: (heapUsed - codeBytes + external) / 2 ** 20,
-      native: (rss - getHeapStatistics().total_physical_size) / 2 ** 20,
-      resident: rss / 2 ** 20,
-      descriptors: readdirSync("/proc/self/fd").length,
-    };
-    process.stderr.write(`sample ${JSON.stringify(sample)}\n`);
-  },
-  Number(parameters.get("sampleMs")),
-).unref();
+const printSample = () => process.stderr.write(`sample ${JSON.stringify(sampleResources())}\n`);
+setInterval(printSample, Number(parameters.get("sampleMs"))).unref();
