@@ -1,6 +1,6 @@
 # A drop-in replacement for the official `zookeeper` image, with the same environment variables, directories, ports,
 # user ID and scripts. See docs/operations/deploy.md.
-ARG BASE=docker.io/library/node:24-bookworm-slim
+ARG BASE=docker.io/library/node:26-bookworm-slim
 
 FROM ${BASE} AS build
 WORKDIR /src

@@ -41,7 +41,7 @@ jobs:
     timeout-minutes: 45
     # The suites install Debian packages and create network namespaces, so they need root.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5

@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: "24"
+          node-version: "26"
       - name: Check that the tag matches the packages and the changelog
         run: |
           version=$(node -p 'require("./packages/cli/package.json").version')
@@ -46,7 +46,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: "24"
+          node-version: "26"
           package-manager-cache: false
       - run: npm run build
       - name: Set the repository URL, which provenance verifies
@@ -108,7 +108,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: "24"
+          node-version: "26"
           package-manager-cache: false
       - run: npm run single-file
       - name: Create the release

@@ -40,7 +40,7 @@ jobs:
     timeout-minutes: 300
     # The suites install Debian packages and create network namespaces, so they need root.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     strategy:
       fail-fast: false
