@@ -95,7 +95,7 @@ const entries = [
     // The tests that depend most on the runtime. The CI workflow runs all unit tests on each supported version.
     name: "node-versions",
     ...inBothTiers(
-      "npm run node-versions -- cli/process.test cli/reuse-port client-contract.slow handles.slow",
+      "npm run node-versions -- cli/process.test cli/reuse-port client-contract.slow handles.slow soak/resources",
       `npm run node-versions -- --newest ${TLS_AND_HTTP_TESTS.join(" ")}`,
       // The heap budgets apply only to this version.
       "npm run budgets -- --node 20.19",
@@ -192,11 +192,11 @@ const entries = [
   },
   {
     name: "abuse-single",
-    nightly: ["20.19", "24"].map((version) => abuse(`--attack . --node ${version}`)),
+    nightly: ["20.19", "24", "26"].map((version) => abuse(`--attack . --node ${version}`)),
   },
   {
     name: "abuse-http",
-    nightly: ["20.19", "24"].map((version) => abuse(`--only http --node ${version} --seconds 900`)),
+    nightly: ["20.19", "24", "26"].map((version) => abuse(`--only http --node ${version} --seconds 900`)),
   },
   {
     name: "fuzz",

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { needsLinux } from "@vivarium/test-support";
 import { sampleResources } from "./resources.mjs";
 
 const SIZE_MIB = 128;
 const retained = [];
 // Node.js 20 releases freed pages in the background. One sample may include them, which does not change a trend.
-const isSupported = process.platform === "linux" && Number.parseInt(process.versions.node, 10) >= 22;
+const releasesPagesLate = process.versions.node.startsWith("20.");
 
 /** Fills the heap with arrays of 8 KiB, and drops them. */
 function growHeapTemporarily() {
@@ -20,7 +21,8 @@ const CASES = [
 ];
 
 for (const [title, act, isGrowth] of CASES) {
-  test(title, { skip: !isSupported && "needs Linux and Node.js 22 or later" }, () => {
+  test(title, needsLinux("/proc"), (t) => {
+    if (!isGrowth && releasesPagesLate) return t.skip("needs Node.js 22 or later");
     const before = sampleResources().native;
     act();
     const growth = sampleResources().native - before;
