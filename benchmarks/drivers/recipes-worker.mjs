@@ -78,7 +78,7 @@ const steps = {
 async function perSecond(forSeconds, [operations, step]) {
   const tookMs = [];
   const endMs = performance.now() + forSeconds * 1000;
-  for (let startMs = performance.now(); startMs < endMs; ) {
+  for (let startMs = performance.now(); startMs < endMs;) {
     await step();
     const nowMs = performance.now();
     tookMs.push(nowMs - startMs);

@@ -7,14 +7,7 @@ import type { ClientLibrary } from "./target.ts";
  * - `call`, followed by `ok` or `failed`: one write, including the library's own retries.
  */
 export type ClientEventType =
-  | "ready"
-  | "connected"
-  | "disconnected"
-  | "lostSession"
-  | "lostLeadership"
-  | "call"
-  | "ok"
-  | "failed";
+  "ready" | "connected" | "disconnected" | "lostSession" | "lostLeadership" | "call" | "ok" | "failed";
 
 export interface ClientEvent {
   readonly type: ClientEventType;

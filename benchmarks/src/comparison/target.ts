@@ -62,14 +62,7 @@ export type Role = "candidate" | "baseline" | "bare" | "etcd";
 
 /** The recipe benchmarks. See suites/recipes.ts. */
 export type RecipeTask =
-  | "lock"
-  | "passedLock"
-  | "queue"
-  | "count"
-  | "countAtOnce"
-  | "sharedCount"
-  | "cache"
-  | "largeCache";
+  "lock" | "passedLock" | "queue" | "count" | "countAtOnce" | "sharedCount" | "cache" | "largeCache";
 
 export interface RecipeLoad {
   /** Duration of the measurement, excluding warm-up. */

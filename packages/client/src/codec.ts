@@ -169,5 +169,4 @@ export interface SchemaIssue {
 
 /** The result of a Standard Schema validator: the valid value, or the issues that it found. */
 export type SchemaResult<Output> =
-  | { readonly value: Output; readonly issues?: undefined }
-  | { readonly issues: readonly SchemaIssue[] };
+  { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] };

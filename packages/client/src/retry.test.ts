@@ -149,7 +149,7 @@ test("a long wait for a rate limit slows the retries down, and still ends soon a
   void outcomeOf(retry(zk, () => zk.delete("/a", NO_TIMEOUT))).then((result) => (outcome = result));
   await run(300_000);
   assert.ok(deletesOf(harness) < 100, `${deletesOf(harness)} requests`);
-  for (const count = deletesOf(harness); deletesOf(harness) === count; ) await run(1000);
+  for (const count = deletesOf(harness); deletesOf(harness) === count;) await run(1000);
   void zk.close();
   await run(2000);
   assert.equal(outcome, "ClosedError");

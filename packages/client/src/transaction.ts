@@ -265,8 +265,7 @@ export function allowCommit(tx: Transaction, isAllowed: boolean): void {
 
 /** The result of one read in a multiRead, in the format of `Promise.allSettled`. */
 export type ReadResult<T> =
-  | { status: "fulfilled"; value: T }
-  | { status: "rejected"; reason: RequestError | CodecError };
+  { status: "fulfilled"; value: T } | { status: "rejected"; reason: RequestError | CodecError };
 
 /**
  * Builds a batch of reads that one server answers from a consistent state. Create one with `zk.multiRead()`. It sets no

@@ -148,7 +148,7 @@ export async function listSubtree(zk: TreeClient, path: string, options: Consist
   const remaining = limitsOf(zk, options);
   const limits = options.linearizable === true ? () => ({ ...remaining(), linearizable: true }) : remaining;
   const paths = [path];
-  for (let level = [path]; level.length > 0; ) {
+  for (let level = [path]; level.length > 0;) {
     level = await childrenOfAll(zk, level, limits);
     for (const path of level) paths.push(path);
   }
@@ -294,7 +294,7 @@ async function listForDelete(
     bytes += parent.length + heapBytesOf(page.names);
   };
   const remaining = [...paths];
-  for (let count = 1; remaining.length > 0 && bytes < STEP_LIMITS.maxBytes; ) {
+  for (let count = 1; remaining.length > 0 && bytes < STEP_LIMITS.maxBytes;) {
     count *= FIRST_CONCURRENT_PAGES;
     await Promise.all(remaining.splice(0, count).map(list));
   }
@@ -334,7 +334,7 @@ async function deleteOnServer(
 ): Promise<string[]> {
   const tooLarge: string[] = [];
   let count = paths.length;
-  for (let start = 0; start < paths.length; ) {
+  for (let start = 0; start < paths.length;) {
     try {
       await zk.deleteSubtreesAtomically(paths.slice(start, start + count), limits());
       start += count;

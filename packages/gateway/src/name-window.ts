@@ -146,7 +146,7 @@ export class SmallestNames {
 /** Returns the index of the first of the sorted names that is not less than `from`, or their number. */
 export function indexFrom(names: readonly string[], from: string): number {
   let low = 0;
-  for (let high = names.length; low < high; ) {
+  for (let high = names.length; low < high;) {
     const middle = (low + high) >>> 1;
     if ((names[middle] as string) < from) low = middle + 1;
     else high = middle;

@@ -46,7 +46,7 @@ test("order=created follows the server's cursor, and omits children created afte
     ["include=data", [16, 16, 8]],
   ] as const) {
     const pages: string[][] = [];
-    for (let next: string | undefined = ""; next !== undefined; ) {
+    for (let next: string | undefined = ""; next !== undefined;) {
       const response = await send("GET", `/v1/children/a?order=created&${query}&after=${next}`);
       const page = (await response.json()) as { children: { name: string }[]; next?: string };
       pages.push(page.children.map(({ name }) => name));

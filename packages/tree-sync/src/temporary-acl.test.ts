@@ -110,7 +110,7 @@ describe("an interrupted run", () => {
   test("a restore can be interrupted again and again", async () => {
     for (let start = 0; start < 20; start++) {
       const top = await seed();
-      for (let nth = start; await interrupt((intercept) => restore(store("anna", intercept), top), "a kill", nth); )
+      for (let nth = start; await interrupt((intercept) => restore(store("anna", intercept), top), "a kill", nth);)
         nth++;
       assert.deepEqual(contentOf(top), { "/": "null world:anyone:cdrwa 1", "/a": "a world:anyone:r 7", ...restored });
     }

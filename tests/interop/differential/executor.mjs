@@ -280,7 +280,7 @@ export class Executor {
 /** Sorts adjacent events that belong to the same transaction, if its zxid is in `zxids`. */
 export function sortUnordered(messages, zxids) {
   const result = [];
-  for (let at = 0; at < messages.length; ) {
+  for (let at = 0; at < messages.length;) {
     const { kind, zxid } = messages[at];
     let end = at + 1;
     if (kind === "event" && zxids.has(zxid)) {

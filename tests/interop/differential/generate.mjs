@@ -429,7 +429,7 @@ function readable(step) {
 export function generate({ seed, ops, isReadable = false }) {
   const random = new RandomChoices(new SeededRandom(seed));
   const steps = [];
-  for (let count = 0; count < ops; ) {
+  for (let count = 0; count < ops;) {
     const slot = random.between(0, slots - 1);
     const generated = random.weighted(operations)(random, slot);
     steps.push(...generated);

@@ -64,7 +64,7 @@ async function iterate(i, lastReadValue) {
 }
 
 try {
-  for (let i = 1, lastReadValue = 0; !ended; ) {
+  for (let i = 1, lastReadValue = 0; !ended;) {
     if (paused) {
       print(`paused ${i - 1}`);
       while (paused && !ended) await sleep(20);

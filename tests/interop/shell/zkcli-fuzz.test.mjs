@@ -62,7 +62,7 @@ async function startZkCli(t) {
   t.after(() => java.kill());
   const responses = createInterface({ input: java.stdout })[Symbol.asyncIterator]();
   return async (args, nextInput) => {
-    for (let request = args; ; ) {
+    for (let request = args; ;) {
       java.stdin.write(`${request.map(encodeURIComponent).join(",")}\n`);
       const { value: message, done } = await responses.next();
       assert.ok(!done, "the JVM has exited");

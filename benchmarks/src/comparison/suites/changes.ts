@@ -127,7 +127,7 @@ class Members {
   async change(request: { joining?: string; leaving?: string }, isApplied: () => Promise<boolean>): Promise<void> {
     const { joining: joiningServers = null, leaving: leavingServers = null } = request;
     const reconfig = { joiningServers, leavingServers, newMembers: null, curConfigId: -1 };
-    for (const deadlineMs = performance.now() + TIMEOUT_MS; performance.now() < deadlineMs; ) {
+    for (const deadlineMs = performance.now() + TIMEOUT_MS; performance.now() < deadlineMs;) {
       try {
         await this.#requestLeader(OpCode.reconfig, (writer) => ReconfigRequest.write(writer, reconfig));
       } catch (error) {

@@ -426,7 +426,7 @@ export const sessionCases: ContractCase[] = [
       );
       setImmediate(() => order.push("immediate"));
       const blocked = Promise.resolve().then(() => {
-        for (const until = performance.now() + 4200; performance.now() < until; );
+        for (const until = performance.now() + 4200; performance.now() < until;);
       });
       await blocked.then(() => order.push("continuation"));
       await Promise.all([read.catch(() => undefined), ...timers]);

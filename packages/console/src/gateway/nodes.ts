@@ -158,7 +158,7 @@ export interface ListOptions {
 
 /** Yields the children or descendants of a znode page by page, parents first. */
 export async function* listPages(path: string, { signal, ...query }: ListOptions): AsyncGenerator<Child[], void, void> {
-  for (let after = ""; ; ) {
+  for (let after = ""; ;) {
     const page = await getJson("children", { path, query: { limit: 1000, ...query, after }, signal });
     const unreadable = new Set(page.unreadable);
     yield page.children.map((child) => (unreadable.has(child.name) ? { ...child, isUnreadable: true } : child));

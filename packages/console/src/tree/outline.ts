@@ -105,7 +105,7 @@ export class Outline {
   at(index: number): Row | undefined {
     if (index === 0) return { path: ROOT, name: ROOT, depth: 0, isOpen: true };
     let directory = this.#root;
-    for (let left = index - 1; ; ) {
+    for (let left = index - 1; ;) {
       // The rows contributed by expanded siblings before the target.
       let skippedRows = 0;
       let deeper: Directory | undefined;

@@ -29,7 +29,7 @@ for (const [name, read] of Object.entries(readers)) {
       const remaining = [...input];
       let isRunning = false;
       const runSource = async () => {
-        for (isRunning = true; isRunning; ) {
+        for (isRunning = true; isRunning;) {
           await setImmediate();
           const batch = remaining.shift();
           if (batch === undefined) return void stream.push(null);

@@ -116,7 +116,7 @@ export class EventReplay {
     const states = new Map<string, object>();
     const entries: Entry[] = [];
     try {
-      for (let bytes = 0; entries.length < BATCH.entries && bytes < BATCH.bytes; ) {
+      for (let bytes = 0; entries.length < BATCH.entries && bytes < BATCH.bytes;) {
         const event = this.#pending.shift();
         if (event === undefined) break;
         const { type, path, id } = event;

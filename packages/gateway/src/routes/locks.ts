@@ -190,7 +190,7 @@ async function inspectAll(zk: ZooKeeper, paths: readonly string[], options: Insp
       if (error instanceof ForeignNodeError) return undefined;
       throw error;
     });
-  for (let candidates = paths; ; ) {
+  for (let candidates = paths; ;) {
     const report = await inspect(candidates);
     if (report !== undefined) return report;
     // Find all such paths in one pass. Starting over after each one would be quadratic.
@@ -233,7 +233,7 @@ async function locksBelow(
     reserveMemory(namesBytes + names.length * path.length);
     for (const name of names) queue.push(childOf(path, name));
   };
-  for (let at = 0; at < queue.length; ) {
+  for (let at = 0; at < queue.length;) {
     const batch = queue.slice(at, at + BATCH_SIZE);
     at += batch.length;
     await Promise.all(batch.map(scan));

@@ -85,7 +85,7 @@ export class NodeTable<T> {
   *children(path: string): Generator<string, void, undefined> {
     const row = this.#rows.get(path);
     if (row === undefined) return;
-    for (let child = this.#links[row * 4 + FIRST] as number; child !== NONE; ) {
+    for (let child = this.#links[row * 4 + FIRST] as number; child !== NONE;) {
       yield this.#paths[child] as string;
       child = this.#links[child * 4 + NEXT] as number;
     }

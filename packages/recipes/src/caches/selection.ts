@@ -81,7 +81,7 @@ export class CacheSelection<S> implements AsyncIterable<S> {
     const deadline = new Deadline(zk, options, { op: "values", path });
     let last: { value: S } | undefined;
     try {
-      for (let seenViews = 0; await this.#waitForView(seenViews, deadline, options); ) {
+      for (let seenViews = 0; await this.#waitForView(seenViews, deadline, options);) {
         seenViews = views();
         const value = this.getSnapshot();
         if (last !== undefined && Object.is(last.value, value)) continue;

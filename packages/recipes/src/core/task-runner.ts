@@ -6,8 +6,7 @@ const MAX_BACKOFF_MS = 5000;
 
 /** How a task has ended. It was `stopped` if its error only means that it was told to stop. */
 export type TaskOutcome =
-  | { readonly type: "returned" | "stopped" }
-  | { readonly type: "failed"; readonly error: unknown };
+  { readonly type: "returned" | "stopped" } | { readonly type: "failed"; readonly error: unknown };
 
 /**
  * Runs a user's task for a long-running `run`, and never rejects. All of them follow one rule: `run` ends only on its

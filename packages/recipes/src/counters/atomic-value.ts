@@ -180,7 +180,7 @@ export class AtomicValue<T> {
   async #writeAll(): Promise<void> {
     if (this.#isWriting) return;
     this.#isWriting = true;
-    for (let failedAttempts = 0; this.#pending.size > 0; ) {
+    for (let failedAttempts = 0; this.#pending.size > 0;) {
       const deadline = this.#writeDeadline();
       try {
         if (failedAttempts > 0) {

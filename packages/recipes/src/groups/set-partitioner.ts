@@ -179,7 +179,7 @@ export class SetPartitioner {
     const options = { recipe: RECIPE, root: this.path, holder: this.name, acl: this.#acl, onError };
     const mutex = new LockInternals(zk, this.#lockPaths.get(item) as string, LOCK_NAMES, options);
     const runner = new TaskRunner(this.#source);
-    for (let evictions = 0; !stop.aborted; ) {
+    for (let evictions = 0; !stop.aborted;) {
       const lock = await mutex.enter(EXCLUSIVE, { signal: stop }).catch((error) => {
         // If the waiting node was deleted, the item is still assigned to this member.
         if (error instanceof EvictedError || isCancellation(error, stop, undefined)) return null;

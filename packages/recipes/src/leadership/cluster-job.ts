@@ -156,7 +156,7 @@ export class ClusterJob {
       });
       const isStop = (error: unknown): boolean => isCancellation(error, jobStop.signal, undefined);
       try {
-        for (let lastMs = 0; ; ) {
+        for (let lastMs = 0; ;) {
           const tick = await this.#nextTick(lastMs, deadline);
           lastMs = tick.atMs;
           // The response to the claim can arrive long after the claim was applied.

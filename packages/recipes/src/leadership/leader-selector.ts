@@ -100,7 +100,7 @@ export class LeaderSelector extends Election {
     const { clock } = this.internals.queue.zk.environment;
     const runner = new TaskRunner(this.internals.queue);
     let isHealthy = await this.#gate.isHealthy(stop);
-    for (let evictions = 0; !stop.aborted; ) {
+    for (let evictions = 0; !stop.aborted;) {
       if (!isHealthy) {
         participant.onWaiting?.();
         await this.#gate.untilRecovered(stop);

@@ -132,7 +132,7 @@ function waitInQueue<Kind extends string>(
   const evaluate = async (reader: WatchingReader): Promise<Outcome | undefined> => {
     let members = first === null ? await queue.members(deadline) : queue.membersOf(first);
     first = null;
-    for (let isWatched = false; ; ) {
+    for (let isWatched = false; ;) {
       deadline.check();
       // If the client has a new session, the node of the old one may still exist on the servers, but must not acquire
       // the lock.

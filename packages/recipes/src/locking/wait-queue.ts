@@ -137,7 +137,7 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
   }
 
   async #join(request: JoinRequest<Kind>, deadline: Deadline): Promise<Joined<Kind>> {
-    for (let parentCreations = 0; ; ) {
+    for (let parentCreations = 0; ;) {
       await deadline.untilConnected();
       const prefix = this.names.protectionPrefix(this.zk.environment.random, this.zk.session.id);
       try {

@@ -134,7 +134,7 @@ export class Claim<T> {
     const lockPath = `${locks.path}/${entry.name}`;
     let holder: string | null = settings.holder;
     let newParent: ParentOptions | undefined;
-    for (let parentCreations = 0; ; ) {
+    for (let parentCreations = 0; ;) {
       const node = await readNode(zk, entryPath, deadline, dataBytes);
       if (node === null) return null;
       const wasAbandoned = Claim.isAbandoned(node.stat);

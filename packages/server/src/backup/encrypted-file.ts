@@ -61,7 +61,7 @@ export async function* sealed(
     return content;
   };
   for await (const plain of chunks) {
-    for (let consumedBytes = 0; consumedBytes < plain.length; ) {
+    for (let consumedBytes = 0; consumedBytes < plain.length;) {
       const part = plain.subarray(consumedBytes, consumedBytes + MAX_CHUNK_BYTES - filled);
       chunk.set(part, filled);
       filled += part.length;
@@ -169,7 +169,7 @@ async function chunksOf(file: DiskFile): Promise<Chunk[] | null> {
   const size = await file.size();
   const length = Buffer.alloc(4);
   let at = 0;
-  for (let offset = HEADER_BYTES; offset < size; ) {
+  for (let offset = HEADER_BYTES; offset < size;) {
     await file.read(length, offset);
     const bytes = length.readUInt32BE();
     if (bytes === 0 || bytes > MAX_CHUNK_BYTES) return null;

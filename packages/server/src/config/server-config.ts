@@ -5,12 +5,7 @@ import type { ParsedValues } from "./settings.ts";
 
 /** Settings whose type in ServerConfig differs from the type of their parsed text. */
 type ResolvedField =
-  | "saslSuperPassword"
-  | "dataDir"
-  | "dataLogDir"
-  | "fourLetterWords"
-  | "namespaceMetricsEnabled"
-  | "adminEnabled";
+  "saslSuperPassword" | "dataDir" | "dataLogDir" | "fourLetterWords" | "namespaceMetricsEnabled" | "adminEnabled";
 
 /**
  * A server's validated configuration, with one field per supported setting and all defaults resolved. Sizes are in

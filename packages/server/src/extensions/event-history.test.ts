@@ -16,7 +16,7 @@ function newHistory(limitBytes: number, budget = new MemoryBudget()) {
 
 function recordsFrom(history: EventHistory, fromZxid: number, fromChange: number): string[] {
   const records: string[] = [];
-  for (const cursor = history.seek(fromZxid, fromChange); cursor.next(); ) {
+  for (const cursor = history.seek(fromZxid, fromChange); cursor.next();) {
     const { zxid, change } = cursor;
     if (zxid < fromZxid || (zxid === fromZxid && change < fromChange)) continue;
     const aclSizes = [cursor.aclId, cursor.parentAclId].map((id) => history.aclOf(id).length);

@@ -9,8 +9,7 @@ const REQUEST_LENGTHS = [44, 45];
 
 /** What a client asks for in its first frame. */
 export type KeeperHandshake =
-  | { readonly kind: "standard" | "incomplete" | "longXids" }
-  | { readonly kind: "unsupported"; readonly reason: string };
+  { readonly kind: "standard" | "incomplete" | "longXids" } | { readonly kind: "unsupported"; readonly reason: string };
 
 /**
  * Recognizes ClickHouse Keeper's variants of the ConnectRequest, which is the current frame. They insert flags after

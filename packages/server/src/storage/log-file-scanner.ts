@@ -120,9 +120,7 @@ async function scanRecords(window: FileWindow, visit: VisitRecord, prefetch?: Pr
 
 /** Why {@link visitBuffered} returned. "header" and "entry" name the part of the next record that is not buffered. */
 type Pause =
-  | { kind: "stopped" | "zeros" | "header" }
-  | { kind: "entry"; size: number }
-  | { kind: "invalid"; reason: string };
+  { kind: "stopped" | "zeros" | "header" } | { kind: "entry"; size: number } | { kind: "invalid"; reason: string };
 
 /** Verifies and visits the buffered records. This loop is synchronous, because V8 optimizes async functions less well. */
 function visitBuffered(window: FileWindow, entry: Reader, visit: VisitRecord, prefetch?: PrefetchPath): Pause {

@@ -84,7 +84,7 @@ function writeLiteral(out: Uint8Array, start: number, plain: Uint8Array, from: n
 
 function writeCopy(out: Uint8Array, start: number, offset: number, length: number): number {
   let to = start;
-  for (let left = length; left > 0; ) {
+  for (let left = length; left > 0;) {
     const part = Math.min(left, MAX_COPY);
     out[to++] = ((part - 1) << 2) | 2;
     out[to++] = offset & 0xff;

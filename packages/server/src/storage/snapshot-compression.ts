@@ -61,7 +61,7 @@ async function* compressSnappyStream(chunks: Chunks): AsyncGenerator<Uint8Array>
   const block = new Uint8Array(SNAPPY_BLOCK_BYTES);
   let filled = 0;
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const part = chunk.subarray(at, at + SNAPPY_BLOCK_BYTES - filled);
       block.set(part, filled);
       filled += part.length;

@@ -91,7 +91,7 @@ function readPem(text: string, passphrase: string): StoredEntries {
 /** Follows the issuers of `leaf`. Of several certificates of one CA, such as its old and its renewed one, a valid one is used. */
 export function chainOf(leaf: X509Certificate, candidates: readonly X509Certificate[]): Identity["chain"] {
   const chain: [X509Certificate, ...X509Certificate[]] = [leaf];
-  for (let last = leaf; !last.checkIssued(last); ) {
+  for (let last = leaf; !last.checkIssued(last);) {
     const issuers = candidates.filter((candidate) => !chain.includes(candidate) && isSignedBy(last, candidate));
     const issuer = issuers.find((candidate) => isValidAt(candidate, Date.now())) ?? issuers[0];
     if (issuer === undefined) break;

@@ -198,7 +198,7 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     const problem = problemOf(part);
     if (problem !== null) return this.#refuse(problem);
     if (hasChain()) this.#chainQueue ??= this.queue;
-    for (let offset = 0; offset < length; ) offset = this.#records.scan(part, offset);
+    for (let offset = 0; offset < length;) offset = this.#records.scan(part, offset);
     this.#handshakeBytes += length;
     this.emit("data", part);
     this.#awaitsMicrotasks = true;

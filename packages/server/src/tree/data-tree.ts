@@ -206,7 +206,7 @@ export class DataTree {
   *copyEphemerals(sessionId: bigint): Generator<string, void, void> {
     const copy = new Writer(this.owned.ephemeralPathBytes(sessionId));
     this.writeEphemerals(sessionId, EMPTY, copy);
-    for (const reader = new Reader(copy.written()); reader.remaining > 0; ) yield reader.ustring();
+    for (const reader = new Reader(copy.written()); reader.remaining > 0;) yield reader.ustring();
   }
 
   /** Appends the paths of a session's nodes that start with the encoded `prefix`, as jute strings. Returns their number. */

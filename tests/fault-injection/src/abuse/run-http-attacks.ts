@@ -213,7 +213,7 @@ class ServerRun {
     await Promise.race([Promise.all(this.#attacks.map(({ sent }) => sent)), sleep(sendMs, null, { ref: false })]);
     // The kernel has taken the input, but the server may not have read it yet.
     let held = await this.#measure();
-    for (const untilMs = performance.now() + sendMs; performance.now() < untilMs; ) {
+    for (const untilMs = performance.now() + sendMs; performance.now() < untilMs;) {
       await sleep(100);
       const previous = held;
       held = await this.#measure();

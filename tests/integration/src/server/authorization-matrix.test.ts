@@ -393,7 +393,7 @@ async function logIn(client: RawClient, scheme: "digest" | "sasl", user: string)
   if (scheme === "digest") return assert.equal(await client.outcome(probe.auth("digest", `${user}:secret`)), "OK");
   const random = new SeededRandom(1);
   const login = new DigestMd5Client({ user, password: "secret", service: "zookeeper", host: "zk-sasl-md5", random });
-  for (let token = login.respond(new Uint8Array(0)); token !== null; ) {
+  for (let token = login.respond(new Uint8Array(0)); token !== null;) {
     const { body } = await client.call(encodeRequest(OpCode.sasl, SaslToken, { token }));
     token = login.respond(decode(SaslToken, body).token ?? new Uint8Array(0));
   }

@@ -70,7 +70,7 @@ export async function dumpTree(
       };
       return names.map((name) => (path === "/" ? `/${name}` : `${path}/${name}`)).filter((child) => !skip(child));
     };
-    for (let level = ["/"]; level.length > 0; ) {
+    for (let level = ["/"]; level.length > 0;) {
       const next: string[] = [];
       for (let at = 0; at < level.length; at += WINDOW) {
         const childLists = await Promise.all(level.slice(at, at + WINDOW).map(visit));

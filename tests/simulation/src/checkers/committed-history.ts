@@ -127,7 +127,7 @@ export class CommittedHistory {
   /** Commits `last` and its predecessors, because a server now serves them to clients. */
   commitUpTo(server: string, last: Zxid): void {
     const chain: CommittedTxn[] = [];
-    for (let at = last; at > this.lastZxid; ) {
+    for (let at = last; at > this.lastZxid;) {
       const seen = this.#appliedTxns.get(at);
       if (seen === undefined) {
         const message = `${server} serves from 0x${zxidHex(last)} on, but no server has applied 0x${zxidHex(at)}`;

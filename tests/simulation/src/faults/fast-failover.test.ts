@@ -144,7 +144,7 @@ test("two minutes of writes, snapshots, pauses of up to 1.5 s and 3 s fsyncs on 
   const clients = [];
   for (const server of cluster.servers) clients.push((await cluster.connect(server)).zk);
   const writes = [];
-  for (const endMs = cluster.sim.loop.nowMs + 120_000; cluster.sim.loop.nowMs < endMs; ) {
+  for (const endMs = cluster.sim.loop.nowMs + 120_000; cluster.sim.loop.nowMs < endMs;) {
     for (const zk of clients) writes.push(zk.setData("/", "x".repeat(1000)));
     const paused = cluster.servers.filter(() => rng.chance(1 / 3));
     for (const { machine } of paused) machine.freeze();

@@ -87,7 +87,7 @@ export async function checkLiveness(options: LivenessOptions): Promise<void> {
     probe.createdPaths.length === WRITES && group.every(({ isServing }) => isServing);
   let required = await mustServe(options, healthy);
   // The time starts again for a member whose restriction has ended.
-  for (let hasGrown = true; hasGrown; ) {
+  for (let hasGrown = true; hasGrown;) {
     await time.advance(limitMs, () => areServing(healthy));
     const restrictions = await Promise.all(required.map((server) => server.readRestriction()));
     if (restrictions.some((restriction) => restriction?.epochsLost))

@@ -29,14 +29,7 @@ export type MembersChoice = (typeof MEMBERS)[number];
  * - `volumeSnapshots`: rolls all servers back to snapshots of their volumes, which were taken at different times.
  */
 export type Ending =
-  | "plain"
-  | "early"
-  | "oldData"
-  | "mistake"
-  | "restore"
-  | "recover"
-  | "fullDisks"
-  | "volumeSnapshots";
+  "plain" | "early" | "oldData" | "mistake" | "restore" | "recover" | "fullDisks" | "volumeSnapshots";
 
 /**
  * How an ensemble comes into being.

@@ -43,7 +43,7 @@ class Holder {
 
   async pingFor(ms: number): Promise<void> {
     const { sim, servers } = this.#cluster;
-    for (const endMs = sim.loop.nowMs + ms; sim.loop.nowMs < endMs; ) {
+    for (const endMs = sim.loop.nowMs + ms; sim.loop.nowMs < endMs;) {
       if (servers.some((server) => server.countEvents("sessionExpired") > 0)) this.#expiredMs ??= sim.loop.nowMs;
       this.#sentMs.push(sim.loop.nowMs);
       this.#client.send(ping);

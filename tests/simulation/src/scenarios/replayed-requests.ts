@@ -134,7 +134,7 @@ async function longXidSession(cluster: SimulatedCluster, server: ServerNode) {
   const frames = new FrameBuffer(1 << 20);
   const replies: string[] = [];
   client.connection.onData = (chunk) => {
-    for (frames.append(chunk); frames.next(); ) {
+    for (frames.append(chunk); frames.next();) {
       const reader = new Reader(frames.bytes, frames.start, frames.end);
       const [xid, , err] = [reader.long(), reader.long(), reader.int()];
       replies.push(`${xid} ${errorName(err)}`);

@@ -1,15 +1,7 @@
 import type { Stat, Zxid } from "@vivarium/core/protocol";
 
 export type OperationKind =
-  | "create"
-  | "setData"
-  | "delete"
-  | "multi"
-  | "getData"
-  | "exists"
-  | "getChildren"
-  | "multiRead"
-  | "sync";
+  "create" | "setData" | "delete" | "multi" | "getData" | "exists" | "getChildren" | "multiRead" | "sync";
 
 /** One part of a multi. */
 export interface Part {

@@ -206,7 +206,7 @@ test(
     const writing = (async () => {
       for (let count = 0; isBusy; count++) await Promise.all([zk.setData("/app", `${count}`), zk.setData("/app", "")]);
     })();
-    for (let version = 0; version < 256; ) version = (await zk.getData("/app")).stat.version;
+    for (let version = 0; version < 256;) version = (await zk.getData("/app")).stat.version;
     const busy = await examine(hosts.join());
     isBusy = false;
     await writing;

@@ -78,7 +78,7 @@ export class BatchChannel<Outgoing, Incoming> {
     const { onData, onConfirmation, onMessage } = this.#options;
     const view = new DataView(buffer);
     let messageIndex = 0;
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const kind = view.getUint8(at);
       const id = view.getInt32(at + 1, true);
       const size = view.getInt32(at + 5, true);

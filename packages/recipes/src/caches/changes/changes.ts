@@ -113,7 +113,7 @@ async function* follow(
     else if (since === undefined) tracker.begin(scan);
     else yield* tracker.beginSince(path, scan, since);
     const checkpoints = new Checkpoints(zk, watch, deadline);
-    for (let isBehind = true, isConfirmed = false; ; ) {
+    for (let isBehind = true, isConfirmed = false; ;) {
       const event = isBehind ? await ifArrived(next) : yield* checkpoints.until(next);
       if (event === null && !isConfirmed && watch.zxid < zxid) {
         // The last transaction may have more events. A response proves that they have arrived.

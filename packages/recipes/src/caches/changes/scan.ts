@@ -27,7 +27,7 @@ export async function scanSubtree(zk: ZooKeeper, root: string, limits: CallOptio
   };
   // The connected server may lag behind the zxid from which the caller resumes. A read-only server cannot catch up.
   await retryInSession(zk, () => zk.sync(root, limits).catch(ignoring(NotReadOnlyError)));
-  for (let level = [root]; level.length > 0; ) {
+  for (let level = [root]; level.length > 0;) {
     const children: string[][] = [];
     for (let at = 0; at < level.length; at += MAX_IN_FLIGHT) {
       children.push(...(await Promise.all(level.slice(at, at + MAX_IN_FLIGHT).map(visit))));

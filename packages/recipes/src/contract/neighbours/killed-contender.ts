@@ -114,7 +114,7 @@ async function survive(scenario: Scenario, clients: Clients, timeoutMs: number):
   const instance = scenario.instance(clients);
   await RECOVERIES[scenario.entry.name]?.(instance.recipe as never, instance);
   await instance.dispose();
-  for (let completed = 0; completed < SURVIVOR_USES && !signal.aborted; ) {
+  for (let completed = 0; completed < SURVIVOR_USES && !signal.aborted;) {
     const startMs = clock.monotonicMs();
     const use = new Outcome(() => useOnce(scenario, clients, timeoutMs));
     await use.settled;

@@ -249,7 +249,7 @@ class Link {
 export function packetsOf(bytes: Uint8Array): Buffer[] {
   const copy = Buffer.from(bytes);
   const packets: Buffer[] = [];
-  for (let at = 0; at < copy.length; ) {
+  for (let at = 0; at < copy.length;) {
     const end = at + XID_AT + copy.readInt32BE(at);
     packets.push(copy.subarray(at, end));
     at = end;

@@ -94,7 +94,7 @@ export class NodeLinks {
   /** Adds the (possibly negative) deltas to the descendant totals of `parent` and all its ancestors. */
   addToTotals(parent: NodeId, nodes: number, bytes: number): void {
     const { records, extras, branches } = this.#memory;
-    for (let node = parent; node !== NONE; ) {
+    for (let node = parent; node !== NONE;) {
       const record = records.chunk(node);
       const r = records.start(node);
       const branch = extras.int(record[r + at.EXTRA] as number, at.BRANCH);

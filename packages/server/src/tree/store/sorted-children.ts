@@ -182,7 +182,7 @@ export class SortedChildren {
   /** Returns the index of the last block whose first child is not after `key`, or 0 if there is none. */
   #blockOf(key: ChildKey): number {
     let low = 0;
-    for (let high = this.#blocks.length - 1; low < high; ) {
+    for (let high = this.#blocks.length - 1; low < high;) {
       const middle = (low + high + 1) >>> 1;
       const order =
         (this.#firstCzxids[middle] as number) - key.czxid ||
@@ -196,7 +196,7 @@ export class SortedChildren {
   /** Returns the slot of the block's first child after `key`, or the block's length. */
   #slotAfter({ ids, length }: Block, key: ChildKey): number {
     let low = 0;
-    for (let high = length; low < high; ) {
+    for (let high = length; low < high;) {
       const middle = (low + high) >>> 1;
       if (compare(this.#memory, ids[middle] as NodeId, key) <= 0) low = middle + 1;
       else high = middle;

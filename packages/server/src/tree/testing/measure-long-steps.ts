@@ -58,7 +58,7 @@ measure(`dropping a connection with ${watches} watches, the first step`, () => {
   removal = fixture.tree.watches.removeWatcher(watcher);
 });
 let longest = 0;
-for (let isDone = removal === undefined; !isDone; ) {
+for (let isDone = removal === undefined; !isDone;) {
   const start = process.cpuUsage();
   isDone = removal?.next().done === true;
   longest = Math.max(longest, process.cpuUsage(start).user);

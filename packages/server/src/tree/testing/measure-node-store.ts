@@ -84,7 +84,7 @@ const source = tree.snapshotSource();
 const writer = new Writer(1 << 20);
 const start = performance.now();
 let bytes = 0;
-for (let hasMore = true; hasMore; ) {
+for (let hasMore = true; hasMore;) {
   writer.reset();
   hasMore = source.writeNodes(writer, 64 * 1024);
   bytes += writer.length;

@@ -250,7 +250,7 @@ test("each path is charged once, to one of its watchers, after any sequence of c
       else if (kind === "persistent") table.addPersistent(path, watcher, AddWatchMode.PERSISTENT);
       else if (kind === "remove") table.remove(path, watcher, WatcherType.Data);
       else if (kind === "trigger") table.trigger(path, EventType.NodeDataChanged, 1, -1);
-      else for (const removal = table.removeWatcher(watcher); removal?.next().done === false; );
+      else for (const removal = table.removeWatcher(watcher); removal?.next().done === false;);
       assert.equal(Math.round(table.heapBytes / 200_000), table.data.pathCount + table.child.pathCount);
       const charges = watchers.map((each) => table.heapBytesOf(each));
       assert.equal(

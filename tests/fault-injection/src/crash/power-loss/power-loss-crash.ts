@@ -202,7 +202,7 @@ class PowerLossTest implements CrashTest<PowerLossReport> {
   async #holdStartingFlush(member: EnsembleMember, diskIndex: number, skippedFlushes: number): Promise<void> {
     const disk = this.#disksOf(member).at(diskIndex) as Disk;
     const deadline = performance.now() + SITUATION_DEADLINE_MS;
-    for (let flushes = 0, idlePolls = 0; flushes <= skippedFlushes && idlePolls < IDLE_POLLS; ) {
+    for (let flushes = 0, idlePolls = 0; flushes <= skippedFlushes && idlePolls < IDLE_POLLS;) {
       if (hasServed(member) || performance.now() > deadline) return;
       if ((await disk.call("holdNextFlush")) !== null) flushes++;
       else if (flushes > 0) idlePolls++;

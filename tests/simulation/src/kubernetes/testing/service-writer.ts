@@ -41,7 +41,7 @@ export class ServiceWriter {
   async #write(intervalMs: () => number): Promise<never> {
     const { clock } = this.machine;
     const create = () => this.#zk.create("/write-", "", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
-    for (let startedMs = clock.monotonicMs(); ; ) {
+    for (let startedMs = clock.monotonicMs(); ;) {
       const result = await create().catch(() => undefined);
       if (result !== undefined) {
         this.acknowledged.push(result.path);
