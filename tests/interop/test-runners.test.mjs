@@ -2,9 +2,10 @@
 // next to its example, where `npm test` also finds it from then on.
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createTempDirectory } from "@vivarium/test-support";
 import { must, run } from "./lib/dist/command.js";
 import { repoDir } from "./lib/dist/paths.js";
 import { isSelected } from "./lib/dist/suite.js";
@@ -16,8 +17,9 @@ async function runExample(t, name, { program: path, args }) {
     console.log(`interop: fetching ${name}`);
     await must("npm", ["install", "--no-audit", "--no-fund", "--no-package-lock"], { cwd: example });
   }
-  const { stdout, stderr, code } = await run(process.execPath, args(program), { cwd: example });
-  const report = JSON.parse(stdout.slice(stdout.indexOf("{")) || "{}");
+  const file = join(createTempDirectory(), "report.json");
+  const { stderr, code } = await run(process.execPath, [...args(program), `--outputFile=${file}`], { cwd: example });
+  const report = existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : {};
   const tests = (report.testResults ?? []).flatMap(({ assertionResults }) => assertionResults);
   for (const { title, status, failureMessages } of tests) {
     await t.test(title, () => assert.equal(status, "passed", `${status}: ${failureMessages}`));
