@@ -1,8 +1,14 @@
-import { register } from "node:module";
+import module from "node:module";
 import { applyEdits, type Edit } from "./edits.ts";
-import { MUTANT_SCHEME, type MutantRequest } from "./loader-hooks.ts";
+import { load, MUTANT_SCHEME, type MutantRequest, resolve } from "./loader-hooks.ts";
 
 let isRegistered = false;
+
+/** Node.js 26 deprecates `register`, and Node.js 20 has no `registerHooks`. */
+function registerLoaderHooks(): void {
+  if ("registerHooks" in module && typeof module.registerHooks === "function") module.registerHooks({ resolve, load });
+  else module.register("./loader-hooks.js", import.meta.url);
+}
 
 /**
  * Imports a module with edits applied to the code that it uses. The edited files, and the files that import them directly
@@ -13,7 +19,7 @@ let isRegistered = false;
  */
 export async function importMutant<Module>(url: URL, edits: readonly Edit[]): Promise<Module> {
   const request: MutantRequest = { url: url.href, texts: [...applyEdits(edits)] };
-  if (!isRegistered) register("./loader-hooks.js", import.meta.url);
+  if (!isRegistered) registerLoaderHooks();
   isRegistered = true;
   return (await import(MUTANT_SCHEME + JSON.stringify(request))) as Module;
 }

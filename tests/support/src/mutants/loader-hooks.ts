@@ -1,7 +1,12 @@
-/** The module loader hooks behind `importMutant`. The copy of a file for mutant 3 has the URL `…/file.js?mutant=3`. */
+/**
+ * The module loader hooks behind `importMutant`. The copy of a file for mutant 3 has the URL `…/file.js?mutant=3`.
+ * They never read the result of the next hook, so they work both as synchronous and as asynchronous hooks.
+ */
 import { existsSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { pathToFileURL } from "node:url";
 
-/** The hooks run on a thread of their own, so a request reaches them as a specifier: this prefix, followed by JSON. */
+/** The hooks may run on a thread of their own, so a request reaches them as a specifier: this prefix, followed by JSON. */
 export const MUTANT_SCHEME = "mutant:";
 
 export interface MutantRequest {
@@ -20,8 +25,7 @@ interface Mutant {
 interface Context {
   readonly parentURL?: string | undefined;
 }
-type Next<Result> = (at: string, context: Context) => Promise<Result>;
-type NextResolve = Next<{ url: string }>;
+type Next = (at: string, context: Context) => unknown;
 
 /** Finds static and dynamic imports of the repository's own files. */
 const IMPORT = /(?:^import |^(?:import|export) [^;"]* from |\bimport\()"((?:\.|@vivarium\/)[^"]+)"/gm;
@@ -36,20 +40,23 @@ const entryPoints = new Map<string, string>();
 
 const numberOf = (url = ""): number => Number(/\?mutant=(\d+)$/.exec(url)?.[1]);
 
-export async function resolve(specifier: string, context: Context, next: NextResolve) {
+const urlOf = (specifier: string, importer?: string): string =>
+  entryPoints.get(specifier) ?? new URL(specifier, importer).href;
+
+export function resolve(specifier: string, context: Context, next: Next): unknown {
   if (specifier.startsWith(MUTANT_SCHEME)) {
     const request = JSON.parse(specifier.slice(MUTANT_SCHEME.length)) as MutantRequest;
-    await scanImports(request.url, next);
+    scanImports(request.url);
     return { url: `${request.url}?mutant=${mutants.push(newMutant(request)) - 1}`, shortCircuit: true };
   }
   const number = numberOf(context.parentURL);
-  const resolved = await next(specifier, context);
-  return mutants[number]?.copied.has(resolved.url)
-    ? { ...resolved, url: `${resolved.url}?mutant=${number}` }
-    : resolved;
+  const mutant = mutants[number];
+  if (mutant === undefined) return next(specifier, context);
+  const url = urlOf(specifier, context.parentURL);
+  return mutant.copied.has(url) ? { url: `${url}?mutant=${number}`, shortCircuit: true } : next(specifier, context);
 }
 
-export async function load(url: string, context: Context, next: Next<unknown>) {
+export function load(url: string, context: Context, next: Next): unknown {
   const mutant = mutants[numberOf(url)];
   if (mutant === undefined) return next(url, context);
   const original = url.slice(0, url.lastIndexOf("?"));
@@ -58,17 +65,17 @@ export async function load(url: string, context: Context, next: Next<unknown>) {
   return { format: "module", source: text.replace(/^\/\/# sourceMappingURL=.*$/m, ""), shortCircuit: true };
 }
 
-async function scanImports(url: string, next: NextResolve): Promise<void> {
+function scanImports(url: string): void {
   // A match in a comment or a string may name a file that does not exist.
   if (sources.has(url) || !existsSync(new URL(url))) return;
   const text = readFileSync(new URL(url), "utf8");
   sources.set(url, text);
   for (const [, specifier = ""] of text.matchAll(IMPORT)) {
     if (specifier.startsWith("@") && !entryPoints.has(specifier))
-      entryPoints.set(specifier, (await next(specifier, { parentURL: url })).url);
-    const imported = entryPoints.get(specifier) ?? new URL(specifier, url).href;
+      entryPoints.set(specifier, pathToFileURL(createRequire(url).resolve(specifier)).href);
+    const imported = urlOf(specifier, url);
     importers.set(imported, (importers.get(imported) ?? new Set<string>()).add(url));
-    await scanImports(imported, next);
+    scanImports(imported);
   }
 }
 
