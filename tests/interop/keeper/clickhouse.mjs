@@ -16,7 +16,7 @@ const QUERY_TIMEOUT_MS = 120_000;
 
 /** Installs the engine (550 MB) without pandas and Arrow, which it does not need. Returns the path of Python. */
 export async function installClickHouse(version = CHDB_VERSION) {
-  return join(await pipEnvironment("chdb-core", version, ["--no-deps"]), "bin", "python");
+  return join(await pipEnvironment("chdb-core", version, { pipFlags: ["--no-deps"] }), "bin", "python");
 }
 
 /** Returns the `<zookeeper>` element for one server, with additional settings. */

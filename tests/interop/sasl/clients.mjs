@@ -150,6 +150,8 @@ const vivarium = {
 export const allClients = [zkCli, c, kazoo, vivarium];
 
 export async function prepareKazoo() {
-  await needFiles(["/usr/share/doc/python3-kerberos"], ["python3-kerberos"]);
   await clients.find(({ name }) => name === "kazoo").prepare();
+  // The Kerberos module is compiled during its installation, so it is not in kazoo/requirements.txt.
+  await needFiles(["/usr/include/gssapi/gssapi.h"], ["libkrb5-dev"]);
+  await must(join(cached("kazoo"), "bin", "python"), ["-m", "pip", "install", "-q", "kerberos==1.3.1"]);
 }

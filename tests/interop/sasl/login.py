@@ -4,9 +4,6 @@ Without a password, it uses the user's Kerberos tickets."""
 import logging
 import sys
 
-# The Kerberos module comes from Debian. Its directory goes last, because it may also contain an older kazoo.
-sys.path.append("/usr/lib/python3/dist-packages")
-
 from kazoo.client import KazooClient
 from kazoo.exceptions import AuthFailedError, SessionClosedRequireSaslError
 from kazoo.handlers.threading import KazooTimeoutError

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { javaArgs } from "../lib/dist/apache.js";
+import { javaArgs, quickJvm } from "../lib/dist/apache.js";
 import { run } from "../lib/dist/command.js";
 import { repoDir } from "../lib/dist/paths.js";
 import { against, servers } from "../lib/dist/suite.js";
@@ -24,7 +24,9 @@ const MARK = {
 };
 
 async function zkCli(address) {
-  const args = await javaArgs("org.apache.zookeeper.ZooKeeperMain", ["-server", address], { logLevel: "off" });
+  // `get -x` loads Netty, which makes the JVM print a warning about sun.misc.Unsafe.
+  const jvm = [...quickJvm, "--sun-misc-unsafe-memory-access=allow"];
+  const args = await javaArgs("org.apache.zookeeper.ZooKeeperMain", ["-server", address], { logLevel: "off", jvm });
   // Without JLine, zkCli prints no prompt and does not echo its input.
   return { file: "java", args: args.map((arg) => arg.replace(/[^:]*jline[^:]*:?/g, "")) };
 }

@@ -2,7 +2,7 @@
 // stream, so stdout and stderr are merged for both.
 
 import { join } from "node:path";
-import { run } from "../lib/dist/command.js";
+import { needFiles, run } from "../lib/dist/command.js";
 import { repoDir } from "../lib/dist/paths.js";
 import { pipProgram } from "../lib/dist/python.js";
 import { lines } from "./zk-shell-lines.mjs";
@@ -10,7 +10,11 @@ import { lines } from "./zk-shell-lines.mjs";
 /** The data of a sentinel node, which is read after each command to separate the results. */
 const MARK = "next line";
 
-export const zkShellProgram = () => pipProgram("zk-shell", "1.3.4");
+/** Installs zk-shell for Debian 12's Python 3.11. It imports `distutils` and `sre_constants`, which Python has since removed. */
+export async function zkShellProgram() {
+  await needFiles(["/usr/lib/python3.11/ensurepip"], ["python3-venv"]);
+  return pipProgram("zk-shell", "1.3.4", { python: "/usr/bin/python3.11" });
+}
 
 const vivarium = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 

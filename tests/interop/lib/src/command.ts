@@ -119,6 +119,25 @@ export async function needPrograms(programs: readonly string[], packages: readon
   }
 }
 
+/** The oldest supported release of each toolchain. Debian's packages are older, so the suites do not install them. */
+const TOOLCHAINS = {
+  cargo: { title: "Rust", version: "1.100", flag: "--version" },
+  gcc: { title: "GCC", version: "16", flag: "-dumpfullversion" },
+  go: { title: "Go", version: "1.27", flag: "version" },
+  java: { title: "JDK", version: "25", flag: "--version" },
+  mvn: { title: "Maven", version: "3.10", flag: "--version" },
+  python3: { title: "Python", version: "3.15", flag: "--version" },
+};
+
+/** Throws an error that says what to install, unless `program` is on PATH and recent enough. */
+export async function needToolchain(program: keyof typeof TOOLCHAINS): Promise<void> {
+  const { title, version, flag } = TOOLCHAINS[program];
+  const advice = `install ${title} ${version} or later`;
+  if (which(program) === undefined) throw new Error(`${program} is not on PATH: ${advice}`);
+  const found = /\d+(\.\d+)*/.exec((await must(program, [flag])).stdout)?.[0] ?? "0";
+  if (found.localeCompare(version, "en", { numeric: true }) < 0) throw new Error(`found ${title} ${found}: ${advice}`);
+}
+
 /** Installs `packages` if any of `files`, such as headers and libraries, is missing. */
 export async function needFiles(files: readonly string[], packages: readonly string[]): Promise<void> {
   if (!files.every((file) => existsSync(file))) await aptInstall(packages);
