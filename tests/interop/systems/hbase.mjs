@@ -14,6 +14,8 @@ const jvm = new Jvm({
   // Hadoop's Netty is too old for TLS in the ZooKeeper client.
   without: ["netty-all"],
   flags: openedPackages.split(" ").map((name) => `--add-opens=java.base/${name}=ALL-UNNAMED`),
+  // Hadoop calls `Subject.getSubject`, which always throws since Java 24.
+  java17: true,
 });
 const ROWS = 200;
 

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { asFlags, quickJvm } from "../lib/dist/apache.js";
 import { AsyncQueue } from "../lib/dist/checks.js";
-import { must } from "../lib/dist/command.js";
+import { must, needFiles, needToolchain } from "../lib/dist/command.js";
 import { cached, interopDir } from "../lib/dist/paths.js";
 import { TIMEOUT_MS } from "./deployment.mjs";
 import { clientProperties } from "./security.mjs";
@@ -17,7 +17,9 @@ import { clientProperties } from "./security.mjs";
 const FETCH_MS = 900_000;
 /** The systems' logging backends. They are replaced by slf4j-simple, which needs no configuration file. */
 const LOGGERS = ["slf4j-reload4j", "slf4j-log4j12", "log4j-slf4j-impl", "log4j-slf4j2-impl", "logback-classic"];
-const SIMPLE_LOGGER = ["org.slf4j:slf4j-api:2.0.13", "org.slf4j:slf4j-simple:2.0.13"];
+const SIMPLE_LOGGER = ["org.slf4j:slf4j-api:2.0.20", "org.slf4j:slf4j-simple:2.0.20"];
+/** Debian's Java 17, for systems that do not run on Java 25. */
+const JAVA_17 = `/usr/lib/jvm/java-17-openjdk-${process.arch === "x64" ? "amd64" : process.arch}/bin/java`;
 
 function pomOf(artifacts, without) {
   const named = (group, name) => `<groupId>${group}</groupId><artifactId>${name}</artifactId>`;
@@ -34,9 +36,9 @@ export class Jvm {
   #options;
 
   /**
-   * @param {{program: string, artifacts: string[], without?: string[], flags?: string[]}} options `program` names a
-   *   class in the java/ folder, `artifacts` are Maven coordinates, `without` lists artifact IDs to exclude, and
-   *   `flags` are JVM options.
+   * @param {{program: string, artifacts: string[], without?: string[], flags?: string[], java17?: boolean}} options
+   *   `program` names a class in the java/ folder, `artifacts` are Maven coordinates, `without` lists artifact IDs to
+   *   exclude, `flags` are JVM options, and `java17` runs the system on Debian's Java 17.
    */
   constructor(options) {
     this.#options = options;
@@ -51,7 +53,10 @@ export class Jvm {
   }
 
   async prepare() {
-    const { program, artifacts, without = [] } = this.#options;
+    const { program, artifacts, without = [], java17 } = this.#options;
+    await needToolchain("java");
+    await needToolchain("mvn");
+    if (java17) await needFiles([JAVA_17], ["openjdk-17-jre-headless"]);
     const pom = pomOf([...SIMPLE_LOGGER, ...artifacts], [...LOGGERS, ...without]);
     await this.#whenChanged("fetched", pom, async () => {
       console.log(`interop: fetching ${artifacts[0]} with Maven`);
@@ -61,8 +66,9 @@ export class Jvm {
       await must("mvn", args, { cwd: this.#dir, timeoutMs: FETCH_MS });
     });
     const sources = ["CommandLoop", program].map((name) => join(interopDir, "systems", "java", `${name}.java`));
-    await this.#whenChanged("compiled", pom + sources.map((file) => readFileSync(file)).join(), () =>
-      must("javac", ["-proc:none", "-cp", this.#classpath, "-d", join(this.#dir, "classes"), ...sources]),
+    const flags = ["--release", java17 ? "17" : "25", "-proc:none"];
+    await this.#whenChanged("compiled", pom + flags.join() + sources.map((file) => readFileSync(file)).join(), () =>
+      must("javac", [...flags, "-cp", this.#classpath, "-d", join(this.#dir, "classes"), ...sources]),
     );
   }
 
@@ -81,8 +87,9 @@ export class Jvm {
   command(deployment, mainArgs, properties = {}) {
     const all = { "org.slf4j.simpleLogger.showDateTime": true, "java.io.tmpdir": deployment.dir, ...properties };
     if (deployment.isSecure) Object.assign(all, clientProperties(deployment.dir));
-    const { flags = [] } = this.#options;
-    return ["java", ...quickJvm, ...flags, ...asFlags(all), "-cp", `${deployment.dir}:${this.#classpath}`, ...mainArgs];
+    const { flags = [], java17 } = this.#options;
+    const java = java17 ? JAVA_17 : "java";
+    return [java, ...quickJvm, ...flags, ...asFlags(all), "-cp", `${deployment.dir}:${this.#classpath}`, ...mainArgs];
   }
 
   /**
