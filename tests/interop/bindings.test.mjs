@@ -6,8 +6,8 @@ import { delimiter, join } from "node:path";
 import { test } from "node:test";
 import { blocksOf, read, sectionsOf } from "../../scripts/docs/pages.mjs";
 import { clients } from "./clients.mjs";
-import { apacheHome } from "./lib/dist/apache.js";
-import { aptSource, must, needPrograms } from "./lib/dist/command.js";
+import { apacheHome, javaClasspath } from "./lib/dist/apache.js";
+import { aptSource, must, needPrograms, needToolchain } from "./lib/dist/command.js";
 import { startGateway } from "./lib/dist/gateway.js";
 import { cached, repoDir } from "./lib/dist/paths.js";
 import { against, includeSlow, servers } from "./lib/dist/suite.js";
@@ -32,11 +32,12 @@ async function buildPerlModule() {
 
 /** The function that installs each language's prerequisites, by its heading in docs/guide/bindings.md. */
 const prerequisites = {
+  Java: () => javaClasspath(),
   C: () => prepareClient("c"),
   Python: () => prepareClient("kazoo"),
   Perl: buildPerlModule,
-  Go: () => needPrograms(["go"], ["golang-go"]),
-  Rust: () => needPrograms(["cargo"], ["cargo"]),
+  Go: () => needToolchain("go"),
+  Rust: () => needToolchain("cargo"),
   REST: () => needPrograms(["curl", "jq"], ["curl", "jq"]),
 };
 /** These clients take a minute to build, so they run only with `--long` or `--only bindings`. */

@@ -5,7 +5,7 @@
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { javaArgs, javaClasspath } from "./lib/dist/apache.js";
-import { aptInstall, must, needFiles, needPrograms, run } from "./lib/dist/command.js";
+import { must, needFiles, needPrograms, needToolchain } from "./lib/dist/command.js";
 import { cached, interopDir, repoDir } from "./lib/dist/paths.js";
 
 /**
@@ -40,7 +40,7 @@ function compileJava() {
     const sources = readdirSync(from).map((name) => join(from, name));
     const stamp = join(cached("java"), "compiled");
     if (!isOlder(stamp, sources)) return;
-    await must("javac", ["-cp", path, "-d", javaClasses(), ...sources]);
+    await must("javac", ["--release", "25", "-cp", path, "-d", javaClasses(), ...sources]);
     writeFileSync(stamp, "");
   })();
   return compiled;
@@ -64,9 +64,7 @@ const kazoo = {
   name: "kazoo",
   title: "kazoo (Python)",
   async prepare() {
-    await needPrograms(["python3"], ["python3", "python3-venv"]);
-    const { code } = await run("python3", ["-c", "import ensurepip, venv"]);
-    if (code !== 0) await aptInstall(["python3-venv"]);
+    await needToolchain("python3");
     const venv = cached("kazoo");
     const requirements = join(interopDir, "kazoo", "requirements.txt");
     const stamp = join(venv, "requirements.installed");
@@ -86,7 +84,7 @@ const goZookeeper = {
   name: "go",
   title: "go-zookeeper",
   async prepare() {
-    await needPrograms(["go"], ["golang-go"]);
+    await needToolchain("go");
     const source = join(interopDir, "go");
     const programs = { client: ".", partner: "./partner" };
     for (const [name, folder] of Object.entries(programs)) {
@@ -110,12 +108,22 @@ const cClient = {
   name: "c",
   title: "C client (libzookeeper_mt)",
   async prepare() {
-    await needPrograms(["gcc"], ["gcc", "libc6-dev"]);
+    await needToolchain("gcc");
     await needFiles(["/usr/include/zookeeper/zookeeper.h"], ["libzookeeper-mt-dev"]);
     const program = join(cached("c"), "client");
     const source = join(interopDir, "c", "client.c");
     if (!isOlder(program, [source])) return;
-    await must("gcc", ["-O1", "-Wall", "-DTHREADED", "-o", program, source, "-lzookeeper_mt", "-lpthread"]);
+    await must("gcc", [
+      "-std=gnu23",
+      "-O1",
+      "-Wall",
+      "-DTHREADED",
+      "-o",
+      program,
+      source,
+      "-lzookeeper_mt",
+      "-lpthread",
+    ]);
   },
   command: async (target) => ({ file: join(cached("c"), "client"), args: programArgs(target) }),
 };
@@ -144,7 +152,12 @@ function installNpm() {
     // npm's configuration may name the headers of another installation of Node.js.
     const prefix = join(process.execPath, "..", "..");
     const headers = existsSync(join(prefix, "include", "node")) ? { npm_config_nodedir: prefix } : {};
-    await must("npm", ["install", "--no-audit", "--no-fund"], { cwd: installDir, env: { ...process.env, ...headers } });
+    const options = { cwd: installDir, env: { ...process.env, ...headers } };
+    await must("npm", ["install", "--no-audit", "--no-fund", "--ignore-scripts"], options);
+    // zookeeper 7.3.0 does not compile on Node.js 26, because V8 has removed the constant `DEFAULT`, which was zero.
+    const binding = join(installDir, "node_modules", "zookeeper", "src", "node-zk.cpp");
+    writeFileSync(binding, readFileSync(binding, "utf8").replaceAll(", DEFAULT,", ", {},"));
+    await must("npm", ["rebuild"], options);
     writeFileSync(stamp, wanted);
   })();
   return npmInstalled;

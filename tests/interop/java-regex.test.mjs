@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../../packages/core/dist/runtime/index.js";
 import { compileJavaRegex, compileJavaReplacement, JavaRegexError } from "../../packages/server/dist/config/index.js";
 import { quickJvm } from "./lib/dist/apache.js";
-import { must } from "./lib/dist/command.js";
+import { must, needToolchain } from "./lib/dist/command.js";
 import { interopDir } from "./lib/dist/paths.js";
 import { assertNoProblems, temporaryDir } from "./lib/dist/suite.js";
 
@@ -52,6 +52,7 @@ function drawCases(seed) {
 const seed = Number(process.env.SEED ?? 1);
 
 test(`translated regular expressions give the JDK's results (seed ${seed})`, async () => {
+  await needToolchain("java");
   const cases = drawCases(seed);
   const file = join(temporaryDir(), "cases");
   writeFileSync(file, cases.map(({ input }) => input.map(encode).join()).join("\n"));

@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { javaClasspath } from "../lib/dist/apache.js";
-import { aptSource, must, needFiles, needPrograms } from "../lib/dist/command.js";
+import { aptSource, must, needFiles, needPrograms, needToolchain } from "../lib/dist/command.js";
 import { cached, interopDir } from "../lib/dist/paths.js";
 
 const libraries = ["libssl-dev", "libsasl2-dev", "libsasl2-modules", "libsasl2-modules-gssapi-mit"];
@@ -15,7 +15,8 @@ const enableAllFeatures = (template) => template.replace(/^#cmakedefine (\w+)/gm
 export async function prepareSecureC() {
   const source = join(interopDir, "c", "secure.c");
   if (existsSync(program()) && statSync(program()).mtimeMs > statSync(source).mtimeMs) return;
-  await needPrograms(["gcc", "xz"], ["gcc", "libc6-dev", "xz-utils"]);
+  await needToolchain("gcc");
+  await needPrograms(["xz"], ["xz-utils"]);
   await needFiles(["/usr/include/openssl/ssl.h", "/usr/include/sasl/sasl.h"], libraries);
   console.log("interop: fetching and building the C client with OpenSSL and Cyrus SASL");
   const dir = cached("c", "source");
@@ -38,6 +39,7 @@ export async function prepareSecureC() {
     "zookeeper recordio zk_log zk_hashtable addrvec mt_adaptor zk_sasl hashtable/hashtable hashtable/hashtable_itr";
   const sources = [...names.split(" ").map((name) => `src/${name}.c`), "generated/zookeeper.jute.c"];
   const flags = [
+    "-std=gnu23",
     "-DTHREADED",
     "-DHAVE_OPENSSL_H",
     "-DHAVE_CYRUS_SASL_H",

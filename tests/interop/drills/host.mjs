@@ -15,13 +15,13 @@ const NOT_DATA = ["vivarium.lock", "historyRefused"];
 /** @type {Promise<string[]> | undefined} */
 let jvmOptions;
 
-/** Records the classes that Apache loads, which halves the time of each later start. Needs Java 13 to have an effect. */
+/** Records the classes that Apache loads, which halves the time of each later start. */
 async function archiveClasses() {
   const dataDir = temporaryDir();
-  const [archive, jvm] = [join(dataDir, "classes.jsa"), [...quickJvm, "-XX:+IgnoreUnrecognizedVMOptions"]];
-  const server = await servers.apache({ dataDir, jvm: [...jvm, `-XX:ArchiveClassesAtExit=${archive}`] });
+  const archive = join(dataDir, "classes.jsa");
+  const server = await servers.apache({ dataDir, jvm: [...quickJvm, `-XX:ArchiveClassesAtExit=${archive}`] });
   await server.stop({ graceMs: 120_000 });
-  return [...jvm, `-XX:SharedArchiveFile=${archive}`];
+  return [...quickJvm, `-XX:SharedArchiveFile=${archive}`];
 }
 
 /**

@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "@vivarium/test-support/processes";
-import { needPrograms } from "../lib/dist/command.js";
+import { needToolchain } from "../lib/dist/command.js";
 import { Risk } from "./judge.mjs";
 import { stopAndRun } from "./remedies.mjs";
 import { DEADLINE } from "./site.mjs";
@@ -23,9 +23,9 @@ async function interceptSync(host, fault) {
     #include <unistd.h>
     int fsync(int fd) { struct stat info; fstat(fd, &info); ${fault} return syscall(SYS_fsync, fd); }
     int fdatasync(int fd) { return fsync(fd); }`;
-  await needPrograms(["gcc"], ["gcc", "libc6-dev"]);
+  await needToolchain("gcc");
   writeFileSync(join(host.home, "preload.c"), source);
-  await host.sh("gcc -shared -fPIC -o preload.so preload.c");
+  await host.sh("gcc -std=gnu23 -shared -fPIC -o preload.so preload.c");
   host.env = { LD_PRELOAD: join(host.home, "preload.so"), UV_USE_IO_URING: "0" };
 }
 

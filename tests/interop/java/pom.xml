@@ -9,8 +9,7 @@
   <properties>
     <!-- lib/src/apache.ts overrides this with the release that it needs. -->
     <zookeeper.version>3.9.6</zookeeper.version>
-    <maven.compiler.source>11</maven.compiler.source>
-    <maven.compiler.target>11</maven.compiler.target>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencies>

@@ -8,7 +8,7 @@ import { freePort } from "@vivarium/test-support/processes";
 import { connect } from "../../../packages/client/dist/index.js";
 import { unsupportedMetrics } from "../../../packages/server/dist/metric-tables/testing/unsupported-metrics.js";
 import { startApache } from "../lib/dist/apache.js";
-import { aptSource, must, needPrograms, run } from "../lib/dist/command.js";
+import { aptSource, must, needPrograms, needToolchain, run } from "../lib/dist/command.js";
 import { IndependentClient } from "../lib/dist/independent-client.js";
 import { cached } from "../lib/dist/paths.js";
 import { startVivarium } from "../lib/dist/vivarium.js";
@@ -89,7 +89,8 @@ export async function compareWithApache(dir) {
 async function fetchMonitoringScripts() {
   const dir = cached("monitoring");
   const script = join(dir, "check.py");
-  await needPrograms(["python3", "xz"], ["python3", "xz-utils"]);
+  await needToolchain("python3");
+  await needPrograms(["xz"], ["xz-utils"]);
   if (!existsSync(script)) {
     await aptSource("zookeeper", dir);
     const archive = readdirSync(dir).find((name) => /\.orig\.tar\.\w+$/.test(name));

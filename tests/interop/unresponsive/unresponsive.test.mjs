@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "../../../packages/client/dist/index.js";
-import { must, needPrograms } from "../lib/dist/command.js";
+import { must, needToolchain } from "../lib/dist/command.js";
 import { MixedEnsemble } from "../lib/dist/mixed-ensemble.js";
 import { portOf, sleep } from "../lib/dist/net.js";
 import { temporaryDir } from "../lib/dist/suite.js";
@@ -25,9 +25,17 @@ const hostOf = (sid) => `zk${sid}.test`;
 // what the servers need to use it: `config`, and `propertiesOf` and `envOf` for each server ID.
 
 async function dns(_, dir) {
-  await needPrograms(["gcc"], ["gcc"]);
+  await needToolchain("gcc");
   const [library, outage] = [join(dir, "resolver.so"), join(dir, "outage")];
-  await must("gcc", ["-shared", "-fPIC", "-o", library, fileURLToPath(new URL("resolver.c", import.meta.url)), "-ldl"]);
+  await must("gcc", [
+    "-std=gnu23",
+    "-shared",
+    "-fPIC",
+    "-o",
+    library,
+    fileURLToPath(new URL("resolver.c", import.meta.url)),
+    "-ldl",
+  ]);
   return { envOf: () => ({ LD_PRELOAD: library, DNS_OUTAGE_FILE: outage }), freeze: () => writeFileSync(outage, "") };
 }
 

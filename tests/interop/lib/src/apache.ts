@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ServerProcess } from "@vivarium/test-support/processes";
-import { must, needPrograms } from "./command.ts";
+import { must, needToolchain } from "./command.ts";
 import { cached, interopDir } from "./paths.ts";
 import { prepareServer, type Settings, type StartOptions } from "./prepare-server.ts";
 
@@ -27,11 +27,12 @@ export function javaClasspath(version = APACHE_VERSION): Promise<string> {
 }
 
 async function fetchJars(version: string): Promise<string> {
-  await needPrograms(["java", "javac", "mvn"], ["default-jdk-headless", "maven"]);
+  await needToolchain("java");
   const lib = join(apacheHome(version), "lib");
   const pom = join(interopDir, "java", "pom.xml");
   const stamp = join(apacheHome(version), "pom.fetched");
   if (!existsSync(stamp) || readFileSync(stamp, "utf8") !== readFileSync(pom, "utf8")) {
+    await needToolchain("mvn");
     console.log(`interop: fetching Apache ZooKeeper ${version} and Curator with Maven`);
     rmSync(lib, { recursive: true, force: true });
     const flags = asFlags({ "zookeeper.version": version, outputDirectory: lib });
