@@ -17,9 +17,9 @@ static void on_change(zhandle_t *zk, int type, int state, const char *path, void
 
 int main(int argc, char **argv) {
   zoo_set_debug_level(ZOO_LOG_LEVEL_ERROR);
-  zhandle_t *zk = zookeeper_init(argv[1], NULL, 30000, NULL, NULL, 0);
-  if (zk == NULL) must(ZBADARGUMENTS);
-  must(zoo_create(zk, "/greeting", "hello", 5, &ZOO_OPEN_ACL_UNSAFE, ZOO_EPHEMERAL, NULL, 0));
+  zhandle_t *zk = zookeeper_init(argv[1], nullptr, 30000, nullptr, nullptr, 0);
+  if (zk == nullptr) must(ZBADARGUMENTS);
+  must(zoo_create(zk, "/greeting", "hello", 5, &ZOO_OPEN_ACL_UNSAFE, ZOO_EPHEMERAL, nullptr, 0));
 
   sem_t changed;
   sem_init(&changed, 0, 0);

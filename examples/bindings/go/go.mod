@@ -1,5 +1,5 @@
 module hello
 
-go 1.20
+go 1.27
 
 require github.com/go-zookeeper/zk v1.0.4
