@@ -1,6 +1,6 @@
 /* link-delay: a TCP proxy on loopback that delays the data in both directions.
  *
- *   cc -O2 -o link-delay link-delay.c
+ *   cc -std=gnu23 -O2 -o link-delay link-delay.c
  *
  * Node.js timers have a resolution of 1 ms, which is too coarse for a delay of 1 ms, and netem needs privileges and a
  * kernel module. This program sleeps in ppoll until the next chunk is due.

@@ -24,7 +24,7 @@ async function build(cache) {
   if (existsSync(programs)) return programs;
   if (which("go") === undefined) {
     throw new Error(
-      "etcd is built from source, but `go` is not on the PATH. Install Go 1.26 or later from https://go.dev/dl/.",
+      "etcd is built from source, but `go` is not on the PATH. Install Go 1.27 or later from https://go.dev/dl/.",
     );
   }
   console.log("bench: building etcd, which takes a few minutes the first time");

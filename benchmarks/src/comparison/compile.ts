@@ -17,14 +17,14 @@ export interface Build {
 
 /** Compiles a C program with `cc`, unless this version is already built. Returns the path of the executable. */
 export async function compile(directory: string, build: Build): Promise<string> {
-  const { name, source, flags = [], needs = "a C compiler (apt-get install gcc)" } = build;
+  const { name, source, flags = [], needs = "a C23 compiler, such as GCC 16" } = build;
   const file = fileURLToPath(new URL(`../../${source}`, import.meta.url));
   const hash = createHash("sha256").update(readFileSync(file)).digest("hex").slice(0, 12);
   const program = join(directory, `${name}-${hash}`);
   if (existsSync(program)) return program;
   mkdirSync(directory, { recursive: true });
   try {
-    await promisify(execFile)("cc", ["-O2", "-o", program, file, ...flags]);
+    await promisify(execFile)("cc", ["-std=gnu23", "-O2", "-o", program, file, ...flags]);
   } catch (error) {
     throw new Error(`failed to compile ${source}: the benchmark needs ${needs}`, { cause: error });
   }
