@@ -119,14 +119,16 @@ export async function needPrograms(programs: readonly string[], packages: readon
   }
 }
 
+// cspell:ignore dumpversion
 /** The oldest supported release of each toolchain. Debian's packages are older, so the suites do not install them. */
 const TOOLCHAINS = {
   cargo: { title: "Rust", version: "1.100", flag: "--version" },
-  gcc: { title: "GCC", version: "16", flag: "-dumpfullversion" },
+  gcc: { title: "GCC", version: "16", flag: "-dumpversion" },
   go: { title: "Go", version: "1.27", flag: "version" },
   java: { title: "JDK", version: "25", flag: "--version" },
   mvn: { title: "Maven", version: "3.10", flag: "--version" },
-  python3: { title: "Python", version: "3.15", flag: "--version" },
+  // As in .python-version: chdb-core, which the keeper suite needs, has no build for Python 3.15.
+  python3: { title: "Python", version: "3.14", flag: "--version" },
 };
 
 /** Throws an error that says what to install, unless `program` is on PATH and recent enough. */
