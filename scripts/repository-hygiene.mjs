@@ -7,7 +7,7 @@ import { root, typeScriptProjects } from "./setup.mjs";
 
 /** The files and folders allowed in the repository root. */
 const allowedAtRoot = new Set(
-  `.ci .dockerignore Dockerfile deploy .gitattributes .github .gitignore .npmrc ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md LICENSE NOTICE README.md SECURITY.md STYLE.md biome.json docs examples
+  `.ci .dockerignore Dockerfile deploy .gitattributes .github .gitignore .npmrc .python-version ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md LICENSE NOTICE README.md SECURITY.md STYLE.md biome.json docs examples
   benchmarks tests .dependency-cruiser.mjs tsconfig.javascript.json tsconfig.pure.json knip.json cspell.config.yaml package-lock.json package.json packages scripts specs tsconfig.base.json tsconfig.json`.split(
     /\s+/,
   ),
