@@ -13,7 +13,7 @@ updates:
       # The types must match the oldest supported Node.js.
       - dependency-name: "@types/node"
   - package-ecosystem: github-actions
-    directory: /
+    directories: [/, /.github/actions/toolchains]
     schedule:
       interval: weekly
     groups:

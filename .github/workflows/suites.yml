@@ -54,10 +54,7 @@ jobs:
           # The upgrade tests build an earlier commit.
           fetch-depth: 0
           persist-credentials: false
-      # Some suites install Helm and SeaweedFS from conda-forge.
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
+      - uses: ./.github/actions/toolchains
       - name: Keep the outcomes of the drills on Apache
         if: ${{ matrix.suite == 'interop-drills' }}
         uses: actions/cache@v4
