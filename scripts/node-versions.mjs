@@ -10,7 +10,8 @@ import { parseArgs } from "node:util";
 import { nodePackageFor, spawnable } from "./platform.mjs";
 import { root, run } from "./setup.mjs";
 
-const releases = { 20.19: "20.19.6", 22: "22.24.0", 24: "24.24.0", 26: "26.15.1" };
+/** 24.21.0 has the bug that `preserveClientChains` works around, so that the TLS tests cover that function. */
+const releases = { 20.19: "20.19.6", 22: "22.24.0", 24: "24.21.0", 26: "26.15.1" };
 export const nodeVersions = Object.keys(releases).sort();
 
 /** Returns the path of the Node.js binary for a supported version, and installs it on first use. */

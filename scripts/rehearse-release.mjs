@@ -8,8 +8,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { root, run, setup } from "./setup.mjs";
 
-/** A release that runs on Node.js 20. */
-const VERDACCIO_VERSION = "6.1.6";
+const VERDACCIO_VERSION = "6.10.4";
 const TIMEOUT_MS = 600_000;
 
 if (process.argv.length > 2 || process.platform === "win32") {

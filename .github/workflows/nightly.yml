@@ -22,6 +22,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: "26"
       - run: npm run build
       - run: npm audit --prefix packages/cli/bundle/audit
 
@@ -34,6 +37,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: "26"
       - run: kind create cluster --wait 5m
       - name: Cache cluster names for 30 seconds, which kubeadm turns off
         run: |
@@ -46,7 +52,7 @@ jobs:
       - if: ${{ !cancelled() }}
         run: cat "$RUNNER_TEMP/kubernetes/results.md" >> "$GITHUB_STEP_SUMMARY"
       - if: ${{ failure() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: kubernetes-logs
           path: ${{ runner.temp }}/kubernetes

@@ -57,14 +57,14 @@ jobs:
       - uses: ./.github/actions/toolchains
       - name: Keep the outcomes of the drills on Apache
         if: ${{ matrix.suite == 'interop-drills' }}
-        uses: actions/cache@v4
+        uses: actions/cache@v5
         with:
           path: tests/interop/.cache/drill-controls
           key: drill-controls-${{ hashFiles('tests/interop/**', 'tests/support/src/processes/**') }}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm run "test:$TIER" -- ${{ matrix.suite }}
       - if: ${{ !success() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.suite }}-logs
           path: .cache/${{ inputs.tier }}

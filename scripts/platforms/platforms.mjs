@@ -71,7 +71,7 @@ async function installBun(project) {
 }
 
 async function installDeno(project) {
-  const modules = await npmPackage("@deno/linux-x64-glibc", "2.9.6");
+  const modules = await npmPackage("@deno/linux-x64-glibc", "2.9.10");
   const variables = [`DENO_DIR=${join(project, "deno-cache")}`, "DENO_NO_UPDATE_CHECK=1"];
   const deno = ["env", ...variables, join(modules, "@deno", "linux-x64-glibc", "deno")];
   return {

@@ -64,15 +64,16 @@ const kazoo = {
   name: "kazoo",
   title: "kazoo (Python)",
   async prepare() {
-    await needToolchain("python3");
+    const pythonVersion = await needToolchain("python3");
     const venv = cached("kazoo");
     const requirements = join(interopDir, "kazoo", "requirements.txt");
     const stamp = join(venv, "requirements.installed");
-    if (contents(stamp) === contents(requirements)) return;
+    const wanted = `${contents(requirements)}Python ${pythonVersion}\n`;
+    if (contents(stamp) === wanted) return;
     console.log("interop: fetching kazoo with pip");
-    await must("python3", ["-m", "venv", venv]);
+    await must("python3", ["-m", "venv", "--clear", venv]);
     await must(join(venv, "bin", "python"), ["-m", "pip", "install", "-q", "-r", requirements]);
-    writeFileSync(stamp, readFileSync(requirements));
+    writeFileSync(stamp, wanted);
   },
   command: async (target) => ({
     file: join(cached("kazoo"), "bin", "python"),

@@ -16,7 +16,7 @@ runs:
       with:
         toolchain: "1.100"
     # Some suites also install Helm and SeaweedFS from conda-forge.
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
     - name: Install Maven, Python and GCC
@@ -26,10 +26,12 @@ runs:
         curl --fail --location "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$maven/apache-maven-$maven-bin.tar.gz" |
           tar --extract --gzip --directory /opt
         ln -s "/opt/apache-maven-$maven/bin/mvn" /usr/local/bin/
-        micromamba create -q -y -p /opt/conda -c conda-forge "python=$(cat .python-version)" gcc=16 gxx=16
-        ln -s /opt/conda/bin/python3 /usr/local/bin/
+        micromamba create -q -y -p /opt/python -c conda-forge "python=$(cat .python-version)"
+        ln -s /opt/python/bin/python3 /usr/local/bin/
+        # GCC prefers the libraries in its own prefix, so it must not share one with Python's OpenSSL.
+        micromamba create -q -y -p /opt/gcc -c conda-forge gcc=16 gxx=16
         # With this system root, the compilers find Debian's headers and libraries.
-        for compiler in cc gcc g++; do
-          printf '#!/bin/sh\nexec /opt/conda/bin/%s --sysroot=/ "$@"\n' "$compiler" > "/usr/local/bin/$compiler"
+        for compiler in cc gcc c++ g++; do
+          printf '#!/bin/sh\nexec /opt/gcc/bin/%s --sysroot=/ "$@"\n' "$compiler" > "/usr/local/bin/$compiler"
           chmod +x "/usr/local/bin/$compiler"
         done

@@ -131,13 +131,14 @@ const TOOLCHAINS = {
   python3: { title: "Python", version: "3.14", flag: "--version" },
 };
 
-/** Throws an error that says what to install, unless `program` is on PATH and recent enough. */
-export async function needToolchain(program: keyof typeof TOOLCHAINS): Promise<void> {
+/** Returns the version of `program`. Throws an error that says what to install, unless it is on PATH and recent enough. */
+export async function needToolchain(program: keyof typeof TOOLCHAINS): Promise<string> {
   const { title, version, flag } = TOOLCHAINS[program];
   const advice = `install ${title} ${version} or later`;
   if (which(program) === undefined) throw new Error(`${program} is not on PATH: ${advice}`);
   const found = /\d+(\.\d+)*/.exec((await must(program, [flag])).stdout)?.[0] ?? "0";
   if (found.localeCompare(version, "en", { numeric: true }) < 0) throw new Error(`found ${title} ${found}: ${advice}`);
+  return found;
 }
 
 /** Installs `packages` if any of `files`, such as headers and libraries, is missing. */

@@ -20,11 +20,11 @@ export async function pipEnvironment(
   version: string,
   { pipFlags = [], python }: PipOptions = {},
 ): Promise<string> {
-  if (python === undefined) await needToolchain("python3");
+  const interpreter = python ?? (await needToolchain("python3"));
   const venv = cached(`${name}-${version}`);
   const stamp = join(venv, "installed");
   // A virtual environment contains absolute paths, so it must be reinstalled if the cache has moved.
-  const expected = `${version} ${venv}`;
+  const expected = `${version} ${interpreter} ${venv}`;
   if (!existsSync(stamp) || readFileSync(stamp, "utf8") !== expected) {
     console.log(`interop: fetching ${name} with pip`);
     await must(python ?? "python3", ["-m", "venv", "--clear", venv]);
