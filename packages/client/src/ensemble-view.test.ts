@@ -60,10 +60,11 @@ test("reports each member's role, epoch and lag, and the last contact of an unre
   );
 });
 
+/** LAST stands for the address of the last server. */
 const UNREADABLE_MEMBERSHIP: [title: string, responses: string[], problem: RegExp][] = [
-  ["a leader serves", [srvr(1, "leader")], /^Cannot read the membership, although [\d.:]+ is serving: /],
-  ["a standalone server serves", [srvr(1, "standalone")], /, although [\d.:]+ is serving: /],
-  ["one of two servers serves", [NOT_SERVING, srvr(1, "follower")], /, although [\d.:]+ is serving: /],
+  ["a leader serves", [srvr(1, "leader")], /^Cannot read the membership, although LAST is serving: /],
+  ["a standalone server serves", [srvr(1, "standalone")], /, although LAST is serving: /],
+  ["one of two servers serves", [NOT_SERVING, srvr(1, "follower")], /, although LAST is serving: /],
   ["no server serves", [NOT_SERVING, NOT_SERVING], /^Cannot read the membership without a quorum: /],
   ["a server is read-only", [srvr(1, "read-only")], /^Cannot read the membership without a quorum: /],
 ];
@@ -77,6 +78,6 @@ for (const [title, responses, problem] of UNREADABLE_MEMBERSHIP) {
     await zk.close();
     const { config, problems } = await viewEnsemble(zk, { hosts, timeoutMs: 600_000 });
     assert.equal(config, undefined);
-    assert.match(problems.join(), problem);
+    assert.match(problems.join().replace(`127.0.0.1:${ports.at(-1)}`, "LAST"), problem);
   });
 }

@@ -337,18 +337,43 @@ test("doctor and member list find the stalled disk of an idle member at their fi
   }
 });
 
-test("a leader that still answers srvr but creates no session may have no quorum, and is no reason to recover", async (t) => {
-  const leader = createServer((socket) => {
-    socket.on("error", () => {});
-    socket.once("data", (bytes) => socket.end(String(bytes).startsWith("srvr") ? "Zxid: 0x1\nMode: leader\n" : ""));
-  }).listen(0, "127.0.0.1");
-  t.after(() => leader.close());
-  await once(leader, "listening");
-  const diagnosis = await examine(`127.0.0.1:${(leader.address() as AddressInfo).port}`, "--timeout", "5000");
-  assert.deepEqual([diagnosis.code, kindsOf(diagnosis)], [1, ["no-quorum"]]);
-  assert.match(JSON.stringify(diagnosis.findings), /may have just lost its quorum/);
-  assert.doesNotMatch(JSON.stringify(diagnosis.findings), /vivarium recover/);
-});
+const SERVING = /^A server is serving, but requests fail\./;
+const NONE_IN_QUORUM = /^None of the servers that responded belongs to a quorum/;
+/** One server's state does not prove that the others are down, and `recover` beside a quorum causes a split brain. */
+const CHECK_ALL_FIRST = /^Other voters may still have a quorum.*from its own machine.*vivarium recover/;
+const READ_THE_LOG = /^Read the log of that server\.(?!.*vivarium recover)/;
+
+const NOT_SERVING = "This ZooKeeper instance is not currently serving requests\n";
+
+const SERVERS_WITHOUT_SESSIONS: [title: string, srvr: string, cause: RegExp, remedy: RegExp, others?: string][] = [
+  ["a leader", "Zxid: 0x1\nMode: leader\n", SERVING, READ_THE_LOG],
+  ["a standalone server", "Zxid: 0x1\nMode: standalone\n", SERVING, READ_THE_LOG],
+  ["a read-only server", "Zxid: 0x1\nMode: read-only\n", NONE_IN_QUORUM, CHECK_ALL_FIRST],
+  ["a cut-off server", NOT_SERVING, NONE_IN_QUORUM, CHECK_ALL_FIRST],
+  // Nothing listens on port 1.
+  ["the only server", NOT_SERVING, NONE_IN_QUORUM, CHECK_ALL_FIRST, ",127.0.0.1:1"],
+];
+
+for (const [title, srvr, cause, remedy, others = ""] of SERVERS_WITHOUT_SESSIONS) {
+  test(`${title} that answers srvr but creates no session does not prove the loss of the quorum`, async (t) => {
+    const server = createServer((socket) => {
+      socket.on("error", () => {});
+      socket.once("data", (bytes) => socket.end(String(bytes).startsWith("srvr") ? srvr : ""));
+    }).listen(0, "127.0.0.1");
+    t.after(() => server.close());
+    await once(server, "listening");
+    const diagnosis = await examine(
+      `127.0.0.1:${(server.address() as AddressInfo).port}${others}`,
+      "--timeout",
+      "5000",
+    );
+    const finding = diagnosis.findings.find(({ kind }) => kind === "no-quorum");
+    assert.equal(diagnosis.code, 1);
+    assert.deepEqual(kindsOf(diagnosis), cause === SERVING ? ["no-quorum"] : ["no-quorum", "not-serving"]);
+    assert.match(finding?.cause ?? "", cause);
+    assert.match(finding?.remedy ?? "", remedy);
+  });
+}
 
 test("a server that becomes reachable after the first connection attempt has a quorum", onLinux, async (t) => {
   const cases = [

@@ -229,15 +229,16 @@ async function queryNonMembers(
 const serverLinesOf = ({ settings }: ServerInfo): string =>
   [...settings].filter(([name]) => name.startsWith("server.")).join();
 
+/** Without a session, only `hosts` were queried. A voter that is missing or silent may still have a quorum. */
 function noQuorum(hosts: string, problems: readonly string[]): Finding {
   return {
     kind: "no-quorum",
     severity: "error",
     where: hosts,
-    cause: "The ensemble has no quorum, so it cannot accept writes.",
+    cause: "None of the servers that responded belongs to a quorum, so they cannot accept writes.",
     evidence: problems,
     remedy:
-      "Start the stopped servers until a majority of the voters is running. Only if they are permanently lost, back up the remaining members and run vivarium recover on the member with the latest data.",
+      "Other voters may still have a quorum, for example behind a network partition. Check every voter, from its own machine if it does not respond. If there is no quorum, start the stopped servers or fix the network. Only if a majority of the voters is permanently lost, back up the remaining members and run vivarium recover on the member with the latest data.",
   };
 }
 
@@ -245,8 +246,10 @@ function noQuorum(hosts: string, problems: readonly string[]): Finding {
 function unconfirmedQuorum(hosts: string, problems: readonly string[]): Finding {
   return {
     ...noQuorum(hosts, problems),
-    cause: "A server is serving, but requests fail. The ensemble may have just lost its quorum, or be overloaded.",
-    remedy: "Check that a majority of the voters is running, then run this command again with a longer --timeout.",
+    cause:
+      "A server is serving, but requests fail. It may be overloaded, may be rejecting new sessions, or may have just lost its quorum.",
+    remedy:
+      "Read the log of that server. In an ensemble, check that a majority of the voters is running. Then run this command again with a longer --timeout.",
   };
 }
 
