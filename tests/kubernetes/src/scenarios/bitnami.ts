@@ -14,6 +14,11 @@ const MIN_SERVER_ID = 10;
 const JAAS = 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="secret"; };\n';
 /** How long the writers continue after a move. */
 const TRAILING_MS = 5000;
+/**
+ * Cluster DNS can return the address of a replaced pod for 30 seconds, so the page tells operators to wait that long
+ * before a command that queries the members by name. Repeating the command instead could hide other failures.
+ */
+const DNS_CACHE_MS = 30_000;
 
 const VALUES = {
   fullnameOverride: NAME,
@@ -73,6 +78,7 @@ export const bitnami: Scenario = {
       await release.upgrade(VALUES);
     });
     await release.waitForAgreement(3);
+    await sleep(DNS_CACHE_MS);
     await vivarium(testbed, "doctor", `${NAME}:${CLIENT_PORT}`);
 
     testbed.progress("Replace a volume, and remove adoptServers");
@@ -82,6 +88,7 @@ export const bitnami: Scenario = {
     await release.waitForPods(3);
     await release.waitForAgreement(3);
 
+    await sleep(DNS_CACHE_MS);
     for (const ordinal of ORDINALS) {
       const check = ["vivarium", "migrate", "/data/conf/zoo.cfg", "--back", "--check", "--ignore=settings"];
       await namespace.kubectl("exec", `${NAME}-${ordinal}`, "--", ...check);
