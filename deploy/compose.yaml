@@ -8,11 +8,13 @@ x-environment: &environment
   ZOO_AUTOPURGE_PURGEINTERVAL: "1"
   ZOO_4LW_COMMANDS_WHITELIST: srvr,ruok,mntr,conf,hash,envi
   # Set JOIN_EXISTING_CLUSTER=true after the first start, so that a server that loses its volumes does not vote while empty.
-  ZOO_CFG_EXTRA: session.generateSecret=true joinExistingCluster=${JOIN_EXISTING_CLUSTER:-false}
+  ZOO_CFG_EXTRA: session.generateSecret=true shutdownTimeoutMs=55000 joinExistingCluster=${JOIN_EXISTING_CLUSTER:-false}
 
 x-container: &container
   image: vivarium:1.0.0
   restart: unless-stopped
+  # A stopping server first moves its clients to the others. Keep this above shutdownTimeoutMs.
+  stop_grace_period: 60s
   user: "1000:1000"
   read_only: true
   cap_drop: [ALL]

@@ -219,6 +219,7 @@ probes:
 minReadySeconds: 35
 # How long a stopping server keeps serving, so that the Service no longer routes to it when its clients reconnect.
 preStopSeconds: 3
+# A stopping server moves its clients to the others within the rest of this time. Allow 1 second per 100 clients of a server.
 terminationGracePeriodSeconds: 60
 
 # Additions to the server pods. extraEnv and extraVolumeMounts apply to the containers `prepare` and `vivarium`.

@@ -50,6 +50,7 @@ admin.reachabilityTimeoutMs: {{ add .Values.dnsCacheSeconds 5 | mul 1000 | quote
 quorumListenOnAllIPs: "true"
 quorumUseSourceAddress: "true"
 session.generateSecret: "true"
+shutdownTimeoutMs: {{ sub .Values.terminationGracePeriodSeconds (add .Values.preStopSeconds 2) | max 0 | mul 1000 | quote }}
 {{- if not .Values.tls.client.only }}
 clientPort: "2181"
 {{- end }}

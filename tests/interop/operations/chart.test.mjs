@@ -472,6 +472,17 @@ test("a rolling update does not depend on the DNS cache, and waits for the Servi
   assert.deepEqual(voterOf(releases.defaults).spec.containers[0].lifecycle.preStop.exec.command, ["sleep", "3"]);
 });
 
+test("a server may drain for the grace period that preStop leaves", async () => {
+  assert.equal(settingsOf(releases.defaults).shutdownTimeoutMs, "55000");
+  for (const [values, expected] of [
+    [{ terminationGracePeriodSeconds: 3600, preStopSeconds: 10 }, "3588000"],
+    [{ terminationGracePeriodSeconds: 4 }, "0"],
+    [{ settings: { shutdownTimeoutMs: 20000 } }, "20000"],
+  ]) {
+    assert.equal(settingsOf(await render(values)).shutdownTimeoutMs, expected);
+  }
+});
+
 test("the pod options reach the pod", () => {
   const { metadata, spec } = voterOf(releases.everything);
   assert.deepEqual([metadata.labels.team, metadata.labels.owner, metadata.annotations.note], ["a", "c", "b"]);

@@ -104,6 +104,8 @@ const FIELDS = {
   isLeaderSilent: { tag: 19, codec: bool },
   /** In a notification: like `isRestricted`, but the sender is empty and knows of no existing cluster. */
   isNew: { tag: 20, codec: bool },
+  /** In a notification: the sender drains its clients before it stops. It votes, but should not be named as a successor. */
+  isStopping: { tag: 21, codec: bool },
 } as const;
 
 type FieldName = keyof typeof FIELDS;

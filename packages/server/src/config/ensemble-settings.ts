@@ -229,6 +229,14 @@ export const ensembleSettings = {
       "Raise it if followers on a slow network cannot catch up in time. Set it to 0 if a script expects the server to exit at once.",
     isExperimental: true,
   }),
+  shutdownTimeoutMs: withDefault("shutdownTimeoutMs", {
+    form: "both",
+    kind: integer({ min: 0, unit: "ms" }),
+    default: "9000",
+    doc: "Time from SIGTERM by which a member should have exited. Within it, a member with more than 100 clients hands over its leadership, and closes 100 connections per second, or as many as this time requires. It interrupts no disk write. With 0, all connections are closed at once.",
+    whenToChange:
+      "Raise it to 1 second per 100 clients of a member. Keep it below the time after which the supervisor kills the server, which is 10 seconds in Docker by default.",
+  }),
   electionPortBindRetry: withDefault("electionPortBindRetry", {
     form: "property",
     kind: integer({ min: 0 }),

@@ -17,6 +17,7 @@ const vivariumOnly = [
   "connectionHoldMs",
   "earlyCommits",
   "leaderTransferTimeoutMs",
+  "shutdownTimeoutMs",
   "syncMinBytesPerSecond",
   "syncThrottleLimitMs",
   "quorumUseSourceAddress",

@@ -19,6 +19,8 @@ export interface SessionEstablisherHost {
   isRestored(): boolean;
   /** Syncs with the leader, and reports whether that succeeded. The leader confirms a sync with a quorum. */
   sync(done: (isSynced: boolean) => void): void;
+  /** False if the server is about to stop, and this client should use another. */
+  admitsSession(sessionId: bigint): boolean;
   admit(kind: ConnectionKind, nowMs: number): boolean;
   /** Makes this the session's connection on this server, and closes its previous one. */
   claim(sessionId: bigint, connection: ClientConnection): void;
@@ -61,6 +63,8 @@ export class SessionEstablisher {
     if (this.#host.acceptsTraceContext && reader.remaining === 1 && reader.byte() === TRACES_BYTE)
       this.#tracing.add(connection);
 
+    if (connection.socket.isInProcess !== true && !this.#host.admitsSession(request.sessionId))
+      return this.#refuse(connection, "the server is stopping", request);
     const isNew = request.sessionId === 0n;
     const kind = this.#host.sessions.local === null ? "global" : "local";
     if (!this.#host.admit(isNew ? kind : "renew", nowMs)) {

@@ -53,6 +53,11 @@ export interface RunningServer {
    */
   publicMembership?(): string | undefined;
   /**
+   * Prepares a `stop`, which must follow: moves a member's clients to the other members gradually, and leaves the rest of
+   * `shutdownTimeoutMs` for the stop. Resolves at once if that would not help. Undefined on a standalone server.
+   */
+  drain?(): Promise<void>;
+  /**
    * Shuts down gracefully: stops reading requests, flushes proposed transactions to disk, and closes connections and
    * files. It is safe to call more than once.
    */

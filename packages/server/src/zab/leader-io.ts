@@ -25,6 +25,8 @@ export interface LeaderOptions extends LinkOptions {
   readonly drainTimeoutMs?: () => number;
   /** The `timeoutMs` of the leadership transfer after a stall of the disk. Default: 0, for none. */
   readonly transferTimeoutMs?: number;
+  /** Whether a voter has announced that it is about to stop. Default: none has. */
+  readonly isStopping?: (serverId: number) => boolean;
   /** The zxid counter before the first proposal. Tests set it to reach the counter's limit. Default 0. */
   readonly initialCounter?: number;
 }

@@ -26,7 +26,7 @@ import { Proposals } from "./proposals.ts";
 import { quorumVerifier } from "./quorum-verifier.ts";
 import { ReconfigSuccessor } from "./reconfig-successor.ts";
 import type { RequestedMembership } from "./reconfiguration.ts";
-import { SuccessorSearch } from "./successor-search.ts";
+import { possibleSuccessors, SuccessorSearch } from "./successor-search.ts";
 import type { LearnerProgress } from "./term-watch.ts";
 
 const LeaderPhase = { discovery: 0, epochAcks: 1, newLeaderAcks: 2, active: 3, leaving: 4, ended: 5 } as const;
@@ -199,6 +199,11 @@ export class Leader {
   /** The designated next leader; undefined until the leader is leaving, and if there is none. */
   get successor(): number | undefined {
     return this.#successor;
+  }
+
+  /** Whether a follower could take over if this server were shutting down. */
+  hasPossibleSuccessor(nowMs: number): boolean {
+    return possibleSuccessors({ ...this.#options, links: this.#links, named: undefined }, nowMs).length > 0;
   }
 
   /** The zxid of the next proposal. */
@@ -564,10 +569,9 @@ export class Leader {
   }
 
   #beginSuccessorSearch({ named, timeoutMs, startMs, round }: LeadershipTransfer): SuccessorSearch {
-    const { id, membership } = this.#options;
     // The drain counts towards the timeout, but leaves at least half of it to commit the last proposals.
     const deadlineMs = Math.max(startMs + timeoutMs, this.#nowMs + timeoutMs / 2);
-    const parts = { id, membership, links: this.#links, proposals: this.#proposals };
+    const parts = { ...this.#options, links: this.#links, proposals: this.#proposals };
     return new SuccessorSearch({ ...parts, round, deadlineMs, named });
   }
 

@@ -13,7 +13,8 @@ const NEVER = Number.POSITIVE_INFINITY;
  *
  * Only a follower that has acknowledged the change can be the successor: an open connection proves neither that the
  * follower is alive nor that it has the log. A quorum may be faster than the named follower, so the commit waits up to
- * one tick for that follower. After that, the change is committed as if it named no leader.
+ * one tick for that follower. After that, the change is committed as if it named no leader. A follower that is stopping is
+ * chosen only if the leader must go and no other follower responds.
  *
  * @see Leader.getDesignatedLeader
  */
@@ -74,14 +75,16 @@ export class ReconfigSuccessor {
    *   and there is no candidate
    */
   choose(zxid: Zxid, nowMs: number): number | null {
-    const { id, membership } = this.#options;
+    const { id, membership, isStopping } = this.#options;
     const namedLeader = this.#namedLeader?.id;
     this.#namedLeader = undefined;
     this.#deadlineMs = NEVER;
     const next = membership.proposed ?? membership.committed;
     const acked = (voter: number): Zxid => this.#proposals.ackedBy(voter);
     const candidates = next.voters.filter((voter) => voter !== id && next.weight(voter) > 0 && acked(voter) >= zxid);
-    const responsive = candidates.filter((voter) => this.#links.isResponsiveFollower(voter, nowMs));
+    const responsive = candidates.filter(
+      (voter) => this.#links.isResponsiveFollower(voter, nowMs) && !isStopping?.(voter),
+    );
     if (namedLeader !== undefined && responsive.includes(namedLeader)) return namedLeader;
     if (membership.keepsLeader(id)) return null;
     // The follower with the longest log loses the fewest writes that are in flight.

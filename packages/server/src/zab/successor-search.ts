@@ -1,11 +1,9 @@
 import { Capability } from "@vivarium/core/protocol";
+import type { LeaderOptions } from "./leader-io.ts";
 import type { LearnerLinks } from "./learner-links.ts";
-import type { Membership } from "./membership.ts";
 import type { Proposals } from "./proposals.ts";
 
-export interface SuccessorSearchOptions {
-  readonly id: number;
-  readonly membership: Membership;
+export interface SuccessorSearchOptions extends Pick<LeaderOptions, "id" | "membership" | "isStopping"> {
   readonly links: LearnerLinks;
   readonly proposals: Proposals;
   /** The PING round that the leader sent when the transfer began. */
@@ -43,21 +41,10 @@ export class SuccessorSearch {
 
   /** @returns the successor's ID; "wait" if it is too early to tell; "election" if there can be no successor */
   decide(nowMs: number): number | "wait" | "election" {
-    const { id, membership, links, proposals, deadlineMs, named } = this.#options;
-    const followers = membership.voters.filter(
-      (voter) =>
-        voter !== id &&
-        links.isResponsiveFollower(voter, nowMs) &&
-        links.supports(voter, Capability.leadershipTransfer),
-    );
-    const hasQuorumWith = (voters: readonly number[]): boolean =>
-      membership.hasQuorum((voter) => voters.includes(voter) || (voter === id && named !== undefined));
-    // A successor without a quorum could not establish its epoch, and waiting for it would only delay the election.
-    if (!hasQuorumWith(followers)) return "election";
+    const { membership, links, proposals, deadlineMs } = this.#options;
+    const candidates = possibleSuccessors(this.#options, nowMs);
+    if (candidates.length === 0) return "election";
     const isOverdue = nowMs >= deadlineMs;
-    const candidates = followers
-      .filter((voter) => membership.weight(voter) > 0)
-      .sort((a, b) => Number(b === named) - Number(a === named) || a - b);
     // Discovery does not count a follower whose log is longer than the successor's, so a successor that lags could fail
     // to get its quorum.
     const successor = (isOverdue ? candidates : candidates.slice(0, 1)).find(
@@ -65,8 +52,33 @@ export class SuccessorSearch {
     );
     // A proposal that is still outstanding would leave its client without a reply from this term.
     const isSettled = proposals.length === 0 && membership.proposed === null;
-    const hasQuorum = hasQuorumWith(followers.filter((voter) => this.isParticipating(voter)));
+    const participants = followersOf(this.#options, nowMs).filter((voter) => this.isParticipating(voter));
+    const hasQuorum = hasQuorumWith(this.#options, participants);
     if (successor !== undefined && isSettled && hasQuorum) return successor;
     return isOverdue ? "election" : "wait";
   }
+}
+
+type Voters = Pick<SuccessorSearchOptions, "id" | "membership" | "isStopping" | "links" | "named">;
+
+/** The followers that could lead next, in the order of preference. One that is stopping counts only towards the quorum. */
+export function possibleSuccessors(voters: Voters, nowMs: number): number[] {
+  const { membership, isStopping, named } = voters;
+  const followers = followersOf(voters, nowMs);
+  // A successor without a quorum could not establish its epoch, and waiting for it would only delay the election.
+  if (!hasQuorumWith(voters, followers)) return [];
+  return followers
+    .filter((voter) => membership.weight(voter) > 0 && !isStopping?.(voter))
+    .sort((a, b) => Number(b === named) - Number(a === named) || a - b);
+}
+
+function followersOf({ id, membership, links }: Voters, nowMs: number): number[] {
+  return membership.voters.filter(
+    (voter) =>
+      voter !== id && links.isResponsiveFollower(voter, nowMs) && links.supports(voter, Capability.leadershipTransfer),
+  );
+}
+
+function hasQuorumWith({ id, membership, named }: Voters, followers: readonly number[]): boolean {
+  return membership.hasQuorum((voter) => followers.includes(voter) || (voter === id && named !== undefined));
 }

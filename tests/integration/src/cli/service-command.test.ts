@@ -50,6 +50,7 @@ test("start refuses a second server, an invalid restart keeps the server running
   assert.match(await sh("vivarium start zoo.cfg --data-dir other"), /^1 .*FAILED TO START\n.*is in use/);
   await writeFile(join(cwd, "other", "vivarium.lock"), `process ${pid}: vivarium server\n`);
   assert.match(await sh("vivarium stop zoo.cfg --data-dir other"), /^0 .*no zookeeper to stop/);
+  assert.match(await sh("vivarium stop zoo.cfg --set shutdownTimeoutMs=soon"), /^0 .*STOPPED/);
 });
 
 test("the log follows ZOO_LOG_LEVEL and ZOO_LOG_FORMAT, unless an option is given", async (t) => {

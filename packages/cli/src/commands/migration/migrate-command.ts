@@ -207,11 +207,11 @@ async function migrate(
   }
 
   if (names?.addsLine) await addPrometheusNames(file);
-  const { dataDir } = config;
+  const { dataDir, shutdownTimeoutMs } = config;
   const byCommand = (template: string, pidFile: string) =>
     commandService({ template, pidFile, owner, show: (output) => terminal.printError(output) });
   const apache = byCommand(plan.apache, `${dataDir}/zookeeper_server.pid`);
-  const spawnOptions = { program, configFile: file, settings, dataDir, owner };
+  const spawnOptions = { program, configFile: file, settings, dataDir, shutdownTimeoutMs, owner };
   const vivarium = plan.vivarium === undefined ? spawnedService(spawnOptions) : byCommand(plan.vivarium, "");
   const services = isBack ? { from: vivarium, to: apache } : { from: apache, to: vivarium };
   const rootOwnedBefore = owner === undefined ? [] : await rootOwnedFiles(config);

@@ -5,7 +5,7 @@ import { open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { FileMode } from "@vivarium/core/runtime";
 import { requestStop } from "../../stop-requests.ts";
-import { hasExitedWithin, isRunning, serverPidFor } from "../service/server-process.ts";
+import { hasExitedWithin, isRunning, serverPidFor, stopWithinMs } from "../service/server-process.ts";
 import type { Owner } from "./data-owner.ts";
 import { runCommand } from "./run-command.ts";
 
@@ -41,7 +41,6 @@ export class ServiceError extends Error {
 export class StillRunningError extends ServiceError {}
 
 const PLACEHOLDER = "{}";
-const STOP_WITHIN_MS = 60_000;
 /** Commands that start the server as the calling user. A service manager needs root, and switches the user itself. */
 const DIRECT_LAUNCHER = /^\s*(\w+=\S*\s+)*(npx\s+|(ba)?sh\s+)?(\S*\/)?(zkServer\.sh|vivarium)(\s|$)/;
 /** A call of zkServer.sh with no other command before or after it. */
@@ -105,12 +104,15 @@ export interface SpawnedServiceOptions {
   /** `name=value` settings for --set. */
   readonly settings: readonly string[];
   readonly dataDir: string;
+  /** The server's setting of that name, which `stop` must outlast. */
+  readonly shutdownTimeoutMs?: number;
   /** The user that the server must run as; undefined for the current user. */
   readonly owner: Owner | undefined;
 }
 
 /** A Vivarium server without a supervisor. It logs to dataDir/vivarium.log. */
-export function spawnedService({ program, configFile, settings, dataDir, owner }: SpawnedServiceOptions): Service {
+export function spawnedService(options: SpawnedServiceOptions): Service {
+  const { program, configFile, settings, dataDir, owner, shutdownTimeoutMs } = options;
   const args = ["server", configFile, ...settings.flatMap((setting) => ["--set", setting])];
   const logFile = join(dataDir, "vivarium.log");
   const asOwner = owner === undefined ? "" : `sudo -u '#${owner.uid}' `;
@@ -151,7 +153,7 @@ export function spawnedService({ program, configFile, settings, dataDir, owner }
       const pid = startedPid ?? (await serverPidFor(dataDir));
       if (pid === undefined) return;
       await requestStop(pid);
-      await waitForExit(pid);
+      await waitForExit(pid, stopWithinMs(shutdownTimeoutMs));
     },
     async check() {
       if (exit === undefined) return;
@@ -169,7 +171,7 @@ async function pidIn(file: string): Promise<number | undefined> {
 }
 
 /** Waits for the process to exit. Two servers on one directory would corrupt it. */
-async function waitForExit(pid: number): Promise<void> {
-  if (!(await hasExitedWithin(pid, STOP_WITHIN_MS)))
-    throw new StillRunningError(`process ${pid} did not exit within ${STOP_WITHIN_MS} ms`);
+async function waitForExit(pid: number, withinMs = stopWithinMs()): Promise<void> {
+  if (!(await hasExitedWithin(pid, withinMs)))
+    throw new StillRunningError(`process ${pid} did not exit within ${withinMs} ms`);
 }

@@ -42,9 +42,12 @@ export const startFullServer: StartServer = async ({ config, logger, ...hooks })
       httpPort: gateway?.port,
       runAdminCommand: commands && ((request) => commands.run(request)),
       async stop() {
+        // The other components close during the drain, so that they add nothing to `shutdownTimeoutMs`.
+        const drained = server.drain?.();
         lastBackup.close();
         await gateway?.close();
         await archive?.close();
+        await drained;
         await server.stop({ transferLeadership: true });
         await admin?.close();
       },

@@ -66,3 +66,8 @@ export function isRunning(pid: number): boolean {
     return (error as NodeJS.ErrnoException).code === "EPERM";
   }
 }
+
+/** How long a command waits for a server to exit: a minute, or longer if the server may drain its clients for longer. */
+export function stopWithinMs(shutdownTimeoutMs = 0): number {
+  return Math.max(60_000, shutdownTimeoutMs + 5000);
+}

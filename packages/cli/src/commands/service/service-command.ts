@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { FileMode, silentLogger } from "@vivarium/core/runtime";
+import type { ServerConfig } from "@vivarium/server/internal/config";
 import { loadConfig } from "@vivarium/server/internal/startup";
 import type { CommandLine, Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
@@ -12,9 +13,7 @@ import { systemPropertiesIn } from "../environment/jvm-flags.ts";
 import { readConfig, readLogging, readOverrides } from "../server/server-command.ts";
 import { describeFailure } from "../server/start-failure.ts";
 import { checkConfig } from "./config-check.ts";
-import { hasExitedWithin, serverPidFor, startInBackground } from "./server-process.ts";
-
-const STOP_WITHIN_MS = 60_000;
+import { hasExitedWithin, serverPidFor, startInBackground, stopWithinMs } from "./server-process.ts";
 
 /**
  * `vivarium start`, `stop` and `restart`. They use the same environment variables, PID file and status messages as
@@ -24,12 +23,12 @@ export async function serviceCommand(invocation: Invocation): Promise<number> {
   const { line, args, terminal } = invocation;
   const [verb = ""] = line.command;
   try {
-    if (verb === "stop") return await stop(await dataDirOf(line), terminal);
+    if (verb === "stop") return await stop(await stopSettingsOf(line), terminal);
     // A restart must not stop the server for a start that would be refused.
     readLogging(line);
     const { config } = await configOf(line);
     await checkConfig(config, silentLogger);
-    const stopped = verb === "start" ? ExitCode.ok : await stop(config.dataDir, terminal);
+    const stopped = verb === "start" ? ExitCode.ok : await stop(config, terminal);
     if (stopped !== ExitCode.ok) return stopped;
     return await start(config.dataDir, { ...invocation, args: [...configFileFromEnvironment(line), ...args] });
   } catch (error) {
@@ -49,14 +48,18 @@ export function configFileFromEnvironment({ operands }: CommandLine): string[] {
 const configOf = (line: CommandLine) =>
   readConfig({ ...line, operands: [...configFileFromEnvironment(line), ...line.operands] });
 
-/** Reads only `dataDir`, so that an invalid edit of another setting cannot keep a running server from being stopped. */
-async function dataDirOf(line: CommandLine): Promise<string> {
+type StopSettings = Pick<ServerConfig, "dataDir" | "shutdownTimeoutMs">;
+
+/** Needs only `dataDir`, so that an invalid edit of another setting cannot keep a running server from being stopped. */
+async function stopSettingsOf(line: CommandLine): Promise<StopSettings> {
   const [file] = [...configFileFromEnvironment(line), ...line.operands];
   // A configuration needs a client port to be valid.
   const overrides = [...readOverrides(line), { name: "clientPort", value: "0" }];
   const systemProperties = systemPropertiesIn(process.env);
-  const only = /^(?:zookeeper\.)?dataDir$|^clientPort$/;
-  return (await loadConfig({ file, overrides, systemProperties, only })).config.dataDir;
+  const read = async (only: RegExp) => (await loadConfig({ file, overrides, systemProperties, only })).config;
+  return read(/^(?:zookeeper\.)?(?:dataDir|shutdownTimeoutMs)$|^clientPort$/).catch(() =>
+    read(/^(?:zookeeper\.)?dataDir$|^clientPort$/),
+  );
 }
 
 export function reportFailure(verb: string, error: unknown, terminal: Terminal): ExitCode {
@@ -91,16 +94,17 @@ async function start(dataDir: string, { args, line, terminal, program }: Invocat
   return ExitCode.ok;
 }
 
-async function stop(dataDir: string, terminal: Terminal): Promise<ExitCode> {
+async function stop({ dataDir, shutdownTimeoutMs }: StopSettings, terminal: Terminal): Promise<ExitCode> {
+  const withinMs = stopWithinMs(shutdownTimeoutMs);
   const pid = await serverPidFor(dataDir);
   if (pid === undefined) {
     terminal.print(`Stopping zookeeper ... no zookeeper to stop (no Vivarium server is using ${dataDir})\n`);
     return ExitCode.ok;
   }
   await requestStop(pid);
-  if (!(await hasExitedWithin(pid, STOP_WITHIN_MS))) {
+  if (!(await hasExitedWithin(pid, withinMs))) {
     terminal.printError(
-      `vivarium stop: process ${pid} did not exit within ${STOP_WITHIN_MS} ms. You can use ${platformHints().forceKill}, which loses no acknowledged writes.\n`,
+      `vivarium stop: process ${pid} did not exit within ${withinMs} ms. You can use ${platformHints().forceKill}, which loses no acknowledged writes.\n`,
     );
     return ExitCode.unexpected;
   }

@@ -63,7 +63,10 @@ export interface ElectionDriverOptions {
   /** Returns what a notification to that server says about this server's disk and term. */
   termFields(
     to: number,
-  ): Pick<QuorumExtension, "isDiskStalled" | "hasLearner" | "isBusy" | "isEstablished" | "isLeaderSilent">;
+  ): Pick<
+    QuorumExtension,
+    "isDiskStalled" | "hasLearner" | "isBusy" | "isEstablished" | "isLeaderSilent" | "isStopping"
+  >;
 }
 
 /**
@@ -206,6 +209,11 @@ export class ElectionDriver {
   /** Whether a member's latest notification has announced this capability. */
   hasAnnounced(serverId: number, capability: number): boolean {
     return hasCapability(this.#extensions.get(serverId), capability);
+  }
+
+  /** Whether a member's latest notification says that it is about to stop. */
+  isStopping(serverId: number): boolean {
+    return this.#extensions.get(serverId)?.isStopping === true;
   }
 
   /** What the other listed members run, according to their latest notifications. */

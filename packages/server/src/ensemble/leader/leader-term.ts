@@ -27,7 +27,10 @@ import { ServingLeader } from "./serving-leader.ts";
 export interface LeaderTermOptions extends TermOptions {
   readonly listener: ClientListener;
   readonly diskMonitor: DiskMonitor;
-  readonly election: Pick<ElectionDriver, "historyOf" | "hasAnnounced" | "otherMembers" | "hasApacheMember">;
+  readonly election: Pick<
+    ElectionDriver,
+    "historyOf" | "hasAnnounced" | "otherMembers" | "hasApacheMember" | "isStopping"
+  >;
   /** See `LeaderOptions.drainTimeoutMs`. */
   drainTimeoutMs(): number;
 }
@@ -84,6 +87,7 @@ export class LeaderTerm implements Term {
         freshId: formatClusterId(environment.random.bytes(CLUSTER_ID_BYTES)),
       },
       historyOf: (serverId) => peer.election.historyOf(serverId),
+      isStopping: (serverId) => peer.election.isStopping(serverId),
     });
     this.#driver = new MachineDriver<LeaderInput, LeaderOutput>({
       machine: this.#leader,
@@ -158,6 +162,16 @@ export class LeaderTerm implements Term {
     if (!this.#canTransfer) this.endTransfer();
     else this.#driver.input({ type: "transfer", timeoutMs });
     return { successor, ended };
+  }
+
+  /** Whether a follower could take over if this server were shutting down. */
+  get hasPossibleSuccessor(): boolean {
+    return this.#leader.hasPossibleSuccessor(this.#peer.environment.clock.monotonicMs());
+  }
+
+  /** Whether this term is about to end because of a leadership transfer or a membership change. */
+  get isHandingOver(): boolean {
+    return this.#leader.isTransferring || this.#leader.isLeaving;
   }
 
   /** Releases the caller of `transferLeadership`, now or later. Also called if the server fails. */
