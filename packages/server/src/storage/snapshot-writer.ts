@@ -1,5 +1,4 @@
 import { dirname } from "node:path";
-import { internalSizes } from "@vivarium/core/base";
 import { Writer } from "@vivarium/core/jute";
 import { DIGEST_VERSION, type SnapshotSource } from "@vivarium/core/protocol";
 import type { Clock, Disk, DiskFile } from "@vivarium/core/runtime";
@@ -8,6 +7,7 @@ import { Compression, type SnapshotFile, snapshotPath } from "./file-names.ts";
 import { type Chunks, compress } from "./snapshot-compression.ts";
 import { writeContent } from "./snapshot-content-writer.ts";
 import { SNAPSHOT_MAGIC, SNAPSHOT_VERSION, writeSeal } from "./snapshot-format.ts";
+import { SnapshotPace } from "./snapshot-pace.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 
 export interface WriteSnapshotOptions {
@@ -31,6 +31,11 @@ export interface WriteSnapshotOptions {
    * snapshot fails with ENOSPC as soon as it is known not to fit.
    */
   expectedBytes?: number | undefined;
+  /**
+   * Whether the server cannot serve until the snapshot is written, as in a SNAP sync. The writer then gets at least half of
+   * the time of a busy event loop. Default false: one slice per turn.
+   */
+  isUrgent?: boolean;
   /** Called with the size of each write to the file, once the previous one has completed. */
   onWritten?(bytes: number): void;
   /** Called when the content is durable, just before the file is renamed. */
@@ -63,8 +68,9 @@ export async function writeSnapshot(
   try {
     const file = await disk.open(unfinished, "create");
     try {
-      const slices = nonEmpty(snapshotSlices(source, options), options.clock);
-      await writeChunks(file, compress(slices, compression), options);
+      const pace = new SnapshotPace(options);
+      const slices = nonEmpty(snapshotSlices(source, options), pace);
+      await writeChunks(file, compress(slices, compression), { ...options, pace });
     } finally {
       await file.close();
     }
@@ -83,10 +89,13 @@ export async function writeSnapshot(
 }
 
 /** Writes and syncs the file. One write and one sync may be in flight while the next chunks are serialized. */
-async function writeChunks(file: DiskFile, chunks: Chunks, options: WriteSnapshotOptions): Promise<void> {
-  const { clock, signal, onWritten, expectedBytes } = options;
+async function writeChunks(
+  file: DiskFile,
+  chunks: Chunks,
+  options: WriteSnapshotOptions & { pace: SnapshotPace },
+): Promise<void> {
+  const { pace, signal, onWritten, expectedBytes } = options;
   let [gathered, spare] = [new Writer(), new Writer()];
-  const nextTurn = () => new Promise<void>((resolve) => clock.defer(resolve));
   let position = 0;
   let synced = 0;
   let [writing, syncing] = [Promise.resolve(), Promise.resolve()];
@@ -94,8 +103,8 @@ async function writeChunks(file: DiskFile, chunks: Chunks, options: WriteSnapsho
     for await (const chunk of chunks) {
       signal.throwIfAborted();
       gathered.raw(chunk);
-      if (gathered.length < internalSizes.snapshotWriteBytes) {
-        await nextTurn();
+      if (!pace.isWriteDue(gathered.length)) {
+        await pace.afterSlice();
         continue;
       }
       await writing;
@@ -147,10 +156,10 @@ function awaitedLater(operation: Promise<void>): Promise<void> {
  * Waits a turn after each empty slice, which means that the source has only skipped nodes. A compressor would otherwise ask for
  * more input in one long chain of microtasks.
  */
-async function* nonEmpty(slices: Iterable<Uint8Array>, clock: Clock): AsyncGenerator<Uint8Array> {
+async function* nonEmpty(slices: Iterable<Uint8Array>, pace: SnapshotPace): AsyncGenerator<Uint8Array> {
   for (const slice of slices) {
     if (slice.length > 0) yield slice;
-    else await new Promise<void>((resolve) => clock.defer(resolve));
+    else await pace.afterSlice();
   }
 }
 

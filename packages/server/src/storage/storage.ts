@@ -330,6 +330,7 @@ export class Storage {
       unfinishedSuffix: this.#options.random.int(TWO_POW_32).toString(16),
       signal: controller.signal,
       expectedBytes,
+      isUrgent: this.#isReplacing,
       onWritten: (bytes) => {
         this.#snapshotBytesWritten += bytes;
       },
