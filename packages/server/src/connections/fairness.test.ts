@@ -66,6 +66,23 @@ test("requests sent before a half-close are still executed", async () => {
   await bed.stop();
 });
 
+test("a request does not wait behind the disconnections of other clients", async () => {
+  const bed = await TestBed.start(settings);
+  const other = await bed.client();
+  const leaving: RawClient[] = [];
+  for (let i = 0; i < 200; i++) leaving.push(await bed.client());
+  bed.slowDown(1);
+  for (const { connection } of leaving) connection.end();
+  other.send(ping);
+  const open: number[] = [];
+  other.connection.onData = () => open.push(leaving.filter(({ isClosed }) => !isClosed).length);
+  await bed.clock.run(2000);
+  bed.slowDown(0);
+  assert.ok(Number(open[0]) > 150, `${open} connections were open when the other client was answered`);
+  assert.ok(leaving.every(({ isClosed }) => isClosed));
+  await bed.stop();
+});
+
 test("closing a connection with many watches does not block other clients, and removes all its watches", async () => {
   const bed = await TestBed.start(settings);
   const [watcher, other] = [await bed.client(), await bed.client()];
