@@ -76,10 +76,13 @@ export class WatchIndex {
   #watches = 0;
   #heapBytes = 0;
   #sharedPathBytes = 0;
+  /** The state of the linear congruential generator that picks payers. */
+  #payerSeed: number;
 
   constructor(hashSeed = 0, work = new WorkMeter()) {
     this.#work = work;
     this.#hashSeed = hashSeed;
+    this.#payerSeed = hashSeed;
     this.#watchers = new PathMap(hashSeed);
     this.#recursive = new SubtreeMap(hashSeed);
   }
@@ -320,7 +323,7 @@ export class WatchIndex {
     if (shared.has(shared.payer)) return;
     const bytes = heapOfSharedPath(shared.path.length);
     this.#charge(this.#pathsOf(shared.payer), -bytes);
-    const [next] = shared;
+    const next = this.#randomWatcherOf(shared);
     if (next === undefined) {
       this.#sharedPathBytes -= bytes;
       this.#watchers.delete(shared.path);
@@ -329,6 +332,17 @@ export class WatchIndex {
     shared.payer = next;
     this.#charge(this.#pathsOf(next), bytes);
     next.onCharged?.();
+  }
+
+  /**
+   * Finding any watcher can take a scan, because a Set skips its deleted entries one by one. A random one is unlikely to
+   * leave next, so a removal takes constant time on average, in whichever order the watchers leave.
+   */
+  #randomWatcherOf(shared: SharedPath): Watcher | undefined {
+    this.#payerSeed = (Math.imul(this.#payerSeed, 1_664_525) + 1_013_904_223) >>> 0;
+    let skipCount = Math.floor((this.#payerSeed / 2 ** 32) * shared.size);
+    for (const watcher of shared) if (skipCount-- === 0) return watcher;
+    return undefined;
   }
 }
 

@@ -268,6 +268,18 @@ test("each path is charged once, to one of its watchers, after any sequence of c
   await fc.assert(property, { numRuns: 30 });
 });
 
+for (const order of ["oldest", "newest"]) {
+  test(`a shared path seldom needs a new payer when its ${order} watchers leave first`, () => {
+    const table = new WatchTable();
+    let charges = 0;
+    const watchers = Array.from({ length: 2000 }, (_, id) => ({ id, process() {}, onCharged: () => charges++ }));
+    for (const watcher of watchers) table.addData("/a", watcher);
+    for (const watcher of order === "oldest" ? watchers : watchers.toReversed()) table.removeWatcher(watcher);
+    assert.ok(charges < 50, `the path was charged ${charges} times`);
+    assert.equal(table.heapBytes, 0);
+  });
+}
+
 test("watchers of the same paths take no more of the heap than they are charged", () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc");
