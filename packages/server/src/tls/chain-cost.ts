@@ -14,8 +14,15 @@ const DISTRIBUTION_POINTS = "551d1f";
 
 /** A certificate of 200 bytes can have a signature that takes milliseconds to verify. By default, Java accepts at most 10. */
 const MAX_CERTIFICATES = 16;
-/** The size of a chain's names times the size of its name constraints. At this limit, comparing them takes under 0.1 s. */
-const MAX_CONSTRAINT_PRODUCT = (4 << 10) ** 2;
+/**
+ * The limit on the size of a chain's names times the size of its name constraints, for each byte that a handshake may have.
+ * Comparing them then takes under 0.1 s for each 16 KiB.
+ */
+const CONSTRAINT_PRODUCT_PER_BYTE = 1 << 10;
+/** A lower limit on handshakes does not lower that limit. */
+const DEFAULT_HANDSHAKE_BYTES = 16 << 10;
+/** The highest value of the setting. */
+const MAX_HANDSHAKE_BYTES = 128 << 10;
 /** The total size of the issuer names that OpenSSL copies for relative distribution points, and keeps during the handshake. */
 const MAX_COPIED_NAME_BYTES = 4 << 10;
 
@@ -23,6 +30,13 @@ const Tag = { octets: 0x04, context0: 0x80, context1: 0x81, context3: 0x83 } as 
 const CONSTRUCTED = 0x20;
 const LONG_TAG = 0x1f;
 const LONG_LENGTH = 0x80;
+
+/** The most that a peer may send during its handshake. OpenSSL needs up to 15 ms for each KiB of a certificate chain. */
+export interface HandshakeLimit {
+  readonly bytes: number;
+  /** The name of the setting that raises it. */
+  readonly setting: string;
+}
 
 /** An ASN.1 value. */
 interface Value {
@@ -33,7 +47,7 @@ interface Value {
 }
 
 /** Returns the reason why OpenSSL must not get these DER certificates, or null. */
-export function chainCostProblem(chain: readonly Buffer[]): string | null {
+export function chainCostProblem(chain: readonly Buffer[], limit: HandshakeLimit): string | null {
   if (chain.length > MAX_CERTIFICATES) {
     return `its chain has ${chain.length} certificates, but at most ${MAX_CERTIFICATES} are allowed: send only its own certificate and the CAs that lead to it`;
   }
@@ -48,8 +62,10 @@ export function chainCostProblem(chain: readonly Buffer[]): string | null {
     if (error instanceof RangeError) return "a certificate in its chain is not in DER format";
     throw error;
   }
-  if (total.nameBytes * total.constraintBytes > MAX_CONSTRAINT_PRODUCT) {
-    return `its chain has ${total.nameBytes} bytes of names and ${total.constraintBytes} bytes of name constraints, which take too long to compare: issue a certificate with fewer names`;
+  const neededBytes = Math.ceil((total.nameBytes * total.constraintBytes) / CONSTRAINT_PRODUCT_PER_BYTE);
+  if (neededBytes > Math.max(limit.bytes, DEFAULT_HANDSHAKE_BYTES)) {
+    const raise = neededBytes > MAX_HANDSHAKE_BYTES ? "" : `, or raise ${limit.setting} to ${neededBytes}`;
+    return `its chain has ${total.nameBytes} bytes of names and ${total.constraintBytes} bytes of name constraints, which take too long to compare: issue a certificate with fewer names${raise}`;
   }
   if (total.copiedNameBytes > MAX_COPIED_NAME_BYTES) {
     return "its chain has too many CRL distribution points whose names are relative to the issuer: give them full names";

@@ -16,6 +16,7 @@ import { Tag, writeDer } from "./testing/der.ts";
 import { clientSettings, echoFrom, SecurePort, type Settings } from "./testing/secure-port.ts";
 import { DATA_RECORD, HANDSHAKE_RECORD } from "./tls-records.ts";
 
+const LIMIT = { bytes: 16 << 10, setting: "ssl.maxHandshakeBytes" };
 const sequence = (...parts: Uint8Array[]) => writeDer(Tag.sequence, ...parts);
 const hexOf = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
 const hosts = (count: number, domain: string) => Array.from({ length: count }, (_, i) => `host-${i}.${domain}`);
@@ -86,6 +87,14 @@ for (const maxVersion of ["TLSv1.2", "TLSv1.3"]) {
     });
   }
 }
+
+test("a chain with many names and name constraints is admitted with the ssl.maxHandshakeBytes that its refusal names", async (t) => {
+  const domain = "service.namespace.svc.cluster.example";
+  const chain = { leaf: { hosts: hosts(100, domain) }, ca: { critical: excluding(hosts(120, `${domain}.invalid`)) } };
+  const neededBytes = Number(/raise ssl\.maxHandshakeBytes to (\d+)$/.exec(await present(t, chain, {}))?.[1]);
+  assert.match(await present(t, chain, {}, { "ssl.maxHandshakeBytes": neededBytes - 1 }), /take too long/);
+  assert.equal(await present(t, chain, {}, { "ssl.maxHandshakeBytes": neededBytes }), "hello");
+});
 
 const COSTLY = { unrelated: { key: explicitKey() } };
 const SUITES = ["AES_128_GCM_SHA256", "AES_256_GCM_SHA384", "CHACHA20_POLY1305_SHA256", "AES_128_CCM_SHA256"];
@@ -167,7 +176,8 @@ const DISGUISES = [
 ] as const;
 
 for (const [title, flight, expected] of DISGUISES) {
-  test(`a handshake with ${title} is refused`, () => assert.match(`${new ChainFilter().problemOf(flight)}`, expected));
+  test(`a handshake with ${title} is refused`, () =>
+    assert.match(`${new ChainFilter(LIMIT).problemOf(flight)}`, expected));
 }
 
 test("however records and reads split a costly chain, it is refused at its last byte", async () => {
@@ -177,7 +187,7 @@ test("however records and reads split a costly chain, it is refused at its last 
   const size = fc.integer({ min: 1, max: 700 });
   const property = fc.property(size, size, (recordBytes, readBytes) => {
     const flight = Buffer.concat(split(messages, recordBytes).map((part) => record(HANDSHAKE_RECORD, part)));
-    const filter = new ChainFilter();
+    const filter = new ChainFilter(LIMIT);
     const problems = split(flight, readBytes).map((part) => filter.problemOf(part));
     assert.match(`${problems.pop()}`, /explicit curve/);
     assert.ok(problems.every((problem) => problem === null));
@@ -219,6 +229,7 @@ test("handshakes are closed if many stop after their chains, and finished ones d
 test("no corruption of a handshake causes an exception", () => {
   const flight = flightWith(issue("client", { hosts: ["a"], critical: points(2, RELATIVE_POINT) }).certificate.raw);
   for (let offset = 0; offset < flight.length; offset++) {
-    for (const value of [0x00, 0x01, 0x7f, 0x80, 0x87, 0xff]) new ChainFilter().problemOf(flight.with(offset, value));
+    for (const value of [0x00, 0x01, 0x7f, 0x80, 0x87, 0xff])
+      new ChainFilter(LIMIT).problemOf(flight.with(offset, value));
   }
 });

@@ -1,6 +1,6 @@
 import { type CipherCCMTypes, createDecipheriv, createHmac } from "node:crypto";
 import type { TLSSocket } from "node:tls";
-import { chainCostProblem } from "./chain-cost.ts";
+import { chainCostProblem, type HandshakeLimit } from "./chain-cost.ts";
 import { DATA_RECORD, HANDSHAKE_RECORD, RECORD_HEADER_BYTES } from "./tls-records.ts";
 
 const MessageType = { clientHello: 1, certificate: 11 } as const;
@@ -40,6 +40,11 @@ export class ChainFilter {
   #messages = NO_BYTES;
   #decrypt: Decrypt | null = null;
   #hasPassed = false;
+  readonly #limit: HandshakeLimit;
+
+  constructor(limit: HandshakeLimit) {
+    this.#limit = limit;
+  }
 
   get hasPassed(): boolean {
     return this.#hasPassed;
@@ -92,7 +97,7 @@ export class ChainFilter {
 
   #check(message: Buffer): string | null {
     const chain = certificatesIn(message, { isTls13: this.#decrypt !== null });
-    const problem = chain === null ? MALFORMED : chainCostProblem(chain);
+    const problem = chain === null ? MALFORMED : chainCostProblem(chain, this.#limit);
     this.#hasPassed = problem === null;
     this.#decrypt = null;
     this.#records = NO_BYTES;

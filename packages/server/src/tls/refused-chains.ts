@@ -20,7 +20,7 @@ export function refusedChains({ chains }: TlsContext, files: TlsFiles, uses: rea
     const problem =
       neededBytes > bytes
         ? `its handshake has about ${neededBytes} bytes, but the limit is ${bytes}: raise ${setting} on every member`
-        : chainCostProblem(certificates);
+        : chainCostProblem(certificates, { bytes, setting });
     return problem === null ? [] : `Vivarium members refuse ${nameOf(chain[0])}, because ${problem}`;
   });
 }

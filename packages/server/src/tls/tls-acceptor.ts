@@ -127,7 +127,7 @@ export class TlsAcceptor {
   accept(socket: Socket, received: Uint8Array, callbacks: HandshakeCallbacks): void {
     const { handshakeLimit, maxWriteBytes, requestCert } = this.#options;
     // Bun and Deno do not use OpenSSL, and do not reveal the key of a handshake.
-    const filter = requestCert && javaScriptRuntime.isNode ? new ChainFilter() : null;
+    const filter = requestCert && javaScriptRuntime.isNode ? new ChainFilter(handshakeLimit) : null;
     const transport: TlsTransport = new TlsTransport({
       socket,
       queues: this.#queues,

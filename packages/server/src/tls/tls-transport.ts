@@ -9,6 +9,7 @@ import {
   yieldToEventLoop,
 } from "@vivarium/core/runtime";
 import type { HandshakeMemory, UnfinishedHandshake } from "./handshake-memory.ts";
+import type { HandshakeLimit } from "./chain-cost.ts";
 import { limitWrites } from "./limit-writes.ts";
 import type { TlsFiles } from "./tls-context.ts";
 import { HANDSHAKE_RECORD, RecordScanner } from "./tls-records.ts";
@@ -41,13 +42,6 @@ export interface TlsQueues {
   readonly handshakes: InputQueue;
   readonly largeHandshakes: InputQueue;
   readonly records: InputQueue;
-}
-
-/** The most that a peer may send during its handshake. OpenSSL needs up to 15 ms for each KiB of a certificate chain. */
-export interface HandshakeLimit {
-  readonly bytes: number;
-  /** The name of the setting that raises it. */
-  readonly setting: string;
 }
 
 export function handshakeLimitOf({ settings, prefix }: TlsFiles): HandshakeLimit {
