@@ -27,6 +27,14 @@ export abstract class ConnectionWrapper implements Connection {
     this.#connection.security = security;
   }
 
+  get onHandshakeState(): Connection["onHandshakeState"] {
+    return this.#connection.onHandshakeState;
+  }
+
+  set onHandshakeState(callback: Connection["onHandshakeState"]) {
+    this.#connection.onHandshakeState = callback;
+  }
+
   get bypassesDns(): boolean {
     return this.#connection.bypassesDns === true;
   }

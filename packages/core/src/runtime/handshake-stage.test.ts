@@ -271,3 +271,117 @@ for (const fairHandshakeMs of [0, 1000]) {
     assert.deepEqual([client.error, accepted.length], [undefined, 1]);
   });
 }
+
+const STATES = ["unanswered", "answered", "queued"] as const;
+const [ANSWERED, QUEUED, DONE] = [1, 2, 7];
+
+/** A handshake whose client says which state it is in. */
+const reportingHandshake: Handshake = {
+  ...oneByteHandshake,
+  accept(connection, onReady) {
+    connection.onData = ([byte = 0]) =>
+      byte === DONE ? onReady() : connection.onHandshakeState?.(STATES[byte] ?? "queued");
+  },
+};
+
+async function setUpWaiting(limits: Partial<HandshakeLimits>) {
+  const fixture = await setUp({ maxWaiting: 100, ...limits }, undefined, reportingHandshake);
+  const send = async (client: { connection: Connection }, byte: number) => {
+    client.connection.write(Uint8Array.of(byte));
+    await fixture.clock.run(0);
+  };
+  const connect = async (host: string, byte?: number) => {
+    const client = await fixture.connect(host);
+    if (byte !== undefined) await send(client, byte);
+    return client;
+  };
+  const served = () => fixture.accepted.map(({ connection }) => connection.remotePort);
+  return { ...fixture, send, connect, served };
+}
+
+test("waiting connections start when a slot is free: the addresses in turn, each with its newest first", async () => {
+  const { stage, connect, send, served, problems } = await setUpWaiting({ maxHandshakes: 1 });
+  const first = await connect("10.0.0.7", ANSWERED);
+  const waiting = [];
+  for (const host of ["10.0.0.8", "10.0.0.8", "10.0.0.9"]) waiting.push(await connect(host, DONE));
+  assert.deepEqual([served(), stage.size], [[], 4]);
+  await send(first, DONE);
+  const expected = [first, waiting[1], waiting[2], waiting[0]].map((client) => client?.connection.localPort);
+  assert.deepEqual([served(), stage.size, problems()], [expected, 0, []]);
+});
+
+for (const [about, byte, keptMs, problem] of [
+  ["silent", undefined, 1000, /this handshake was slow/],
+  ["answered", ANSWERED, 2500, /this handshake was slow/],
+  ["queued", QUEUED, 10_000, /no handshake within 5000 ms/],
+] as const) {
+  test(`a handshake that stays ${about} keeps its slot for ${keptMs} ms while another connection waits`, async () => {
+    const { clock, connect, served, problems } = await setUpWaiting({ maxHandshakes: 1 });
+    await connect("10.0.0.8", byte);
+    await connect("10.0.0.9", DONE);
+    await clock.run(keptMs - 1);
+    assert.deepEqual([served(), problems()], [[], []]);
+    await clock.run(100);
+    assert.equal(served().length, 1);
+    assert.match(problems().join(), problem);
+  });
+}
+
+test("the client's time adds up across the times that its handshake is queued", async () => {
+  const { clock, connect, send, served } = await setUpWaiting({ maxHandshakes: 1 });
+  const trickling = await connect("10.0.0.8");
+  await connect("10.0.0.9", DONE);
+  for (const expected of [0, 1]) {
+    await send(trickling, QUEUED);
+    await clock.run(1000);
+    await send(trickling, 0);
+    await clock.run(600);
+    assert.equal(served().length, expected);
+  }
+});
+
+test("an address that stalls its answered handshakes does not delay another address", async () => {
+  const { connect, served, problems } = await setUpWaiting({ maxHandshakes: 10 });
+  for (let i = 0; i < 20; i++) await connect("10.0.6.6", ANSWERED);
+  await connect("10.0.0.9", DONE);
+  assert.deepEqual([served().length, problems()], [1, []]);
+});
+
+for (const [limits, problem] of [
+  [{ maxWaiting: 3 }, "3 connections already wait for their handshakes"],
+  [{ maxHandshakesPerAddress: 2 }, "2 handshakes from this address are already in progress"],
+] as const) {
+  test(`with ${JSON.stringify(limits)}, an address loses its oldest waiting connection`, async () => {
+    const { connect, metrics, problems } = await setUpWaiting({ maxHandshakes: 1, ...limits });
+    const clients = [await connect("10.0.0.7", ANSWERED)];
+    for (const host of ["10.0.0.8", "10.0.6.6", "10.0.6.6", "10.0.6.6"]) clients.push(await connect(host));
+    assert.deepEqual(
+      clients.map(({ error }) => error !== undefined),
+      [false, false, true, false, false],
+    );
+    assert.deepEqual([problems(), metrics], [[problem], { handshakesFailed: 1, handshakesRefused: 1 }]);
+  });
+}
+
+test("a connection that newer ones keep overtaking is closed at its deadline", async () => {
+  const { clock, connect, send, problems } = await setUpWaiting({ maxHandshakes: 1 });
+  let running = await connect("10.0.0.9", ANSWERED);
+  await connect("10.0.0.9", DONE);
+  for (let second = 0; second < 15; second++) {
+    const next = await connect("10.0.0.9", ANSWERED);
+    await send(running, DONE);
+    running = next;
+    await clock.run(1000);
+  }
+  assert.deepEqual(problems(), ["its handshake could not start within 15000 ms"]);
+});
+
+test("close aborts the waiting connections too", async () => {
+  const { clock, stage, connect, problems } = await setUpWaiting({ maxHandshakes: 1 });
+  await connect("10.0.0.8");
+  const waiting = await connect("10.0.0.9", DONE);
+  stage.close();
+  await clock.run(60_000);
+  assert.notEqual(waiting.error, undefined);
+  assert.deepEqual([stage.size, problems()], [0, []]);
+});

@@ -1,19 +1,27 @@
 import type { Clock, Timer } from "./clock.ts";
 import { reportHandshakeException, runConfinedHandshake } from "./confined-handshake.ts";
-import { FairPool } from "./fair-pool.ts";
+import { type EvictionPolicy, FairPool } from "./fair-pool.ts";
 import type { Handshake } from "./handshake.ts";
+import { HandshakeProgress } from "./handshake-progress.ts";
 import type { LogThrottle } from "./log/index.ts";
 import type { Connection } from "./network.ts";
+import { WaitingConnections } from "./waiting-connections.ts";
 
 export interface HandshakeLimits {
   /** The maximum number of concurrent handshakes on accepted connections. 0 or less means no limit. */
   readonly maxHandshakes: number;
-  /** The maximum number of concurrent handshakes from one address. 0 or less means no limit. */
+  /** The maximum number of handshakes from one address, including those that wait. 0 or less means no limit. */
   readonly maxHandshakesPerAddress: number;
+  /**
+   * The maximum number of connections that wait unread while `maxHandshakes` is reached. If it is 0, none waits, and the
+   * time that a handshake is queued in this server counts as the peer's.
+   */
+  readonly maxWaiting: number;
   /** The timeout of a handshake, for both accepted and outgoing connections. */
   readonly handshakeTimeoutMs: number;
   /**
-   * The minimum age at which a handshake may be evicted for being slow. A legitimate client finishes within this time.
+   * How long a peer may take for its first message before its handshake may be evicted for being slow. Once the server
+   * has answered, the peer has half of the timeout.
    */
   readonly fairHandshakeMs: number;
   /** The names of the settings behind the first two limits, for the log message when clients are refused. */
@@ -23,6 +31,7 @@ export interface HandshakeLimits {
 export const DEFAULT_HANDSHAKE_LIMITS: HandshakeLimits = {
   maxHandshakes: 1000,
   maxHandshakesPerAddress: 0,
+  maxWaiting: 0,
   handshakeTimeoutMs: 10_000,
   // One second is enough for a handshake even over a long-distance link.
   fairHandshakeMs: 1000,
@@ -44,62 +53,63 @@ export interface HandshakeStageOptions {
   readonly metrics?: HandshakeMetrics;
 }
 
-interface PendingHandshake {
+/** The share of the slots that is kept for addresses without a handshake in progress, if the others can wait. */
+const RESERVED_SHARE = 1 / 10;
+/** A connection waits for a slot for at most this many times the timeout of a handshake. */
+const WAIT_TIMEOUTS = 3;
+/** While connections wait, slow handshakes are looked for at this interval. */
+const EVICTION_INTERVAL_MS = 100;
+
+/** An accepted connection that waits for a slot, or whose handshake is in progress. */
+interface Accepted {
+  readonly connection: Connection;
   readonly address: string;
-  readonly sinceMs: number;
-  readonly timer: Timer;
+  readonly onReady: () => void;
+  timer: Timer | null;
+  /** Null while the connection waits. */
+  progress: HandshakeProgress | null;
 }
 
 /**
  * Runs the handshakes of one kind of port within limits, so that clients that start a handshake and never finish it use
  * few resources and cannot lock out other clients.
  *
- * At the limit, it evicts a handshake that has taken too long, or else one from an address that holds more than its
- * share (see {@link FairPool}). Otherwise it refuses the new connection, so that a burst of reconnects is served in
- * order.
+ * At the limit, a new connection takes the slot of a handshake whose peer is slow, or else waits unread, so that a burst
+ * of reconnects closes no handshake that the server has paid for. On a port where none may wait, it evicts a handshake from
+ * an address that holds more than its share (see {@link FairPool}), or is refused.
  *
  * An exception in a handshake closes only its connection; see {@link runConfinedHandshake}.
  */
 export class HandshakeStage implements Handshake {
   readonly #options: HandshakeStageOptions;
-  /** Accepted connections with a handshake in progress, oldest first. */
-  readonly #pending = new Map<Connection, PendingHandshake>();
+  readonly #accepted = new Set<Accepted>();
   readonly #perAddress = new Map<string, number>();
-  readonly #pool = new FairPool<Connection>();
+  readonly #running = new FairPool<Accepted>();
+  readonly #waiting = new WaitingConnections<Accepted>();
+  #evictionTimer: Timer | null = null;
 
   constructor(options: HandshakeStageOptions) {
     this.#options = options;
   }
 
-  /** The number of accepted connections with a handshake in progress. */
+  /** The number of accepted connections with a handshake in progress, or that wait for one. */
   get size(): number {
-    return this.#pending.size;
+    return this.#accepted.size;
   }
 
   accept(connection: Connection, onReady: () => void): void {
-    const { handshake, metrics } = this.#options;
-    const problem = this.#acquireSlot(connection.remoteAddress);
-    if (problem !== null) {
-      if (metrics !== undefined) metrics.handshakesRefused++;
-      this.#recordFailure(connection, problem);
-      return connection.destroy();
-    }
-    let isFinished = false;
-    const peer = connection.remoteAddress;
+    const { remoteAddress: address } = connection;
+    const accepted: Accepted = { connection, address, onReady, timer: null, progress: null };
+    const problem = this.#makeSpace(address);
+    if (problem !== null) return this.#refuse(accepted, problem);
+    this.#accepted.add(accepted);
+    this.#perAddress.set(address, (this.#perAddress.get(address) ?? 0) + 1);
     connection.onClose = (error) => {
-      isFinished = true;
-      this.#end(connection);
-      this.#recordFailure({ remoteAddress: peer }, error && problemOf(error));
+      this.#recordFailure(address, error && problemOf(error));
+      if (this.#remove(accepted)) this.#startWaiting();
     };
-    const start = (confined: Connection, onDone: () => void) => handshake.accept(confined, onDone);
-    this.#run(connection, start, () => {
-      isFinished = true;
-      this.#end(connection);
-      // The owner may refuse the connection without installing callbacks, which is not a failed handshake.
-      connection.onClose = () => {};
-      onReady();
-    });
-    if (!isFinished) this.#begin(connection);
+    if (this.#hasSlotFor(address)) this.#start(accepted);
+    else this.#wait(accepted);
   }
 
   dial(connection: Connection, host: string, onReady: () => void): void {
@@ -112,19 +122,14 @@ export class HandshakeStage implements Handshake {
       timer?.cancel();
       onReady();
     });
-    if (!isReady) timer = this.#startTimeout(connection);
+    if (!isReady) timer = this.#setTimer(this.#options.limits.handshakeTimeoutMs, () => this.#expire(connection));
   }
 
   /** Aborts the handshakes of accepted connections. Outgoing connections are closed by their owners. */
   close(): void {
-    for (const [connection, { timer }] of this.#pending) {
-      timer.cancel();
-      this.#pool.delete(connection);
-      connection.onClose = () => {};
-      connection.destroy();
-    }
-    this.#pending.clear();
-    this.#perAddress.clear();
+    this.#evictionTimer?.cancel();
+    this.#evictionTimer = null;
+    for (const accepted of this.#accepted) this.#abort(accepted);
   }
 
   #run(connection: Connection, start: Handshake["accept"], onReady: () => void): void {
@@ -133,57 +138,135 @@ export class HandshakeStage implements Handshake {
     runConfinedHandshake(connection, { clock, start, onReady, onException });
   }
 
-  #startTimeout(connection: Connection): Timer {
-    const { clock, limits } = this.#options;
-    const { handshakeTimeoutMs } = limits;
-    const expire = () => connection.destroy(new Error(`no handshake within ${handshakeTimeoutMs} ms`));
-    return clock.setTimer(handshakeTimeoutMs, expire, { background: true });
+  #setTimer(delayMs: number, callback: () => void): Timer {
+    return this.#options.clock.setTimer(delayMs, callback, { background: true });
   }
 
-  #begin(connection: Connection): void {
-    const { remoteAddress: address } = connection;
-    const sinceMs = this.#options.clock.monotonicMs();
-    this.#pending.set(connection, { address, sinceMs, timer: this.#startTimeout(connection) });
-    this.#pool.add(connection, address);
-    this.#perAddress.set(address, (this.#perAddress.get(address) ?? 0) + 1);
+  #expire(connection: Connection): void {
+    connection.destroy(new Error(`no handshake within ${this.#options.limits.handshakeTimeoutMs} ms`));
   }
 
-  #end(connection: Connection): void {
-    const entry = this.#pending.get(connection);
-    if (entry === undefined) return;
-    entry.timer.cancel();
-    this.#pending.delete(connection);
-    this.#pool.delete(connection);
-    const remainingCount = (this.#perAddress.get(entry.address) ?? 1) - 1;
-    if (remainingCount === 0) this.#perAddress.delete(entry.address);
-    else this.#perAddress.set(entry.address, remainingCount);
+  #start(accepted: Accepted): void {
+    const { handshake, clock, limits } = this.#options;
+    const { connection } = accepted;
+    const progress = new HandshakeProgress(clock.monotonicMs());
+    accepted.progress = progress;
+    if (limits.maxWaiting > 0) connection.onHandshakeState = (state) => progress.update(state, clock.monotonicMs());
+    const start = (confined: Connection, onDone: () => void) => handshake.accept(confined, onDone);
+    this.#run(connection, start, () => {
+      const hadSlot = this.#running.has(accepted);
+      this.#remove(accepted);
+      // The owner may refuse the connection without installing callbacks, which is not a failed handshake.
+      connection.onClose = ignore;
+      connection.onHandshakeState = undefined;
+      if (hadSlot) this.#startWaiting();
+      accepted.onReady();
+    });
+    if (!this.#accepted.has(accepted)) return;
+    this.#running.add(accepted, accepted.address);
+    accepted.timer = this.#setTimer(limits.handshakeTimeoutMs, () => {
+      // The timeout is extended only once, because a peer can keep its input queued.
+      const queuedMs = progress.queuedMs(clock.monotonicMs());
+      if (queuedMs === 0) this.#expire(connection);
+      else accepted.timer = this.#setTimer(queuedMs, () => this.#expire(connection));
+    });
   }
 
-  /**
-   * Finds a slot for a new handshake, evicting another if necessary. Returns null on success, or the reason for
-   * refusing it.
-   */
-  #acquireSlot(address: string): string | null {
-    const { maxHandshakes, maxHandshakesPerAddress, fairHandshakeMs, settingNames } = this.#options.limits;
-    const advice = (setting?: string) =>
-      setting === undefined ? "" : `; if these clients are legitimate, raise ${setting}`;
+  #wait(accepted: Accepted): void {
+    const { handshakeTimeoutMs, maxWaiting, settingNames } = this.#options.limits;
+    const waitMs = WAIT_TIMEOUTS * handshakeTimeoutMs;
+    accepted.connection.pause();
+    accepted.connection.postponeStart?.();
+    accepted.timer = this.#setTimer(waitMs, () =>
+      this.#refuse(accepted, `its handshake could not start within ${waitMs} ms${advice(settingNames?.all)}`),
+    );
+    this.#waiting.add(accepted);
+    this.#startWaiting();
+    const surplus = this.#waiting.size > maxWaiting ? this.#waiting.oldestOfLargestClient() : undefined;
+    if (surplus === undefined) return;
+    this.#refuse(surplus, `${maxWaiting} connections already wait for their handshakes${advice(settingNames?.all)}`);
+  }
+
+  /** Gives free slots, and those of slow handshakes, to waiting connections. */
+  #startWaiting(): void {
+    while (this.#waiting.size > 0) {
+      const next = this.#waiting.takeNext((address) => this.#hasSlotFor(address));
+      if (next !== undefined) {
+        next.timer?.cancel();
+        this.#start(next);
+        next.connection.resume();
+      } else if (!this.#evict({ surplus: () => undefined })) {
+        this.#evictionTimer ??= this.#setTimer(EVICTION_INTERVAL_MS, () => {
+          this.#evictionTimer = null;
+          this.#startWaiting();
+        });
+        return;
+      }
+    }
+  }
+
+  #hasSlotFor(address: string): boolean {
+    const { maxHandshakes, maxWaiting } = this.#options.limits;
+    const freeCount = maxHandshakes - this.#running.size;
+    const reservedCount = maxWaiting > 0 ? Math.floor(RESERVED_SHARE * maxHandshakes) : 0;
+    return maxHandshakes <= 0 || freeCount > reservedCount || (freeCount > 0 && this.#running.countOf(address) === 0);
+  }
+
+  /** Makes space for a new connection to start or to wait. Returns null on success, or the reason for refusing it. */
+  #makeSpace(address: string): string | null {
+    const { maxHandshakesPerAddress, maxWaiting, settingNames } = this.#options.limits;
     const fromAddress = this.#perAddress.get(address) ?? 0;
     if (maxHandshakesPerAddress > 0 && fromAddress >= maxHandshakesPerAddress) {
-      return `${fromAddress} handshakes from this address are already in progress${advice(settingNames?.perAddress)}`;
+      const problem = `${fromAddress} handshakes from this address are already in progress${advice(settingNames?.perAddress)}`;
+      // Its client may have given up on a connection that waits.
+      const oldest = this.#waiting.oldestOf(address);
+      if (oldest === undefined) return problem;
+      this.#refuse(oldest, problem);
     }
-    if (maxHandshakes <= 0 || this.#pending.size < maxHandshakes) return null;
-    const nowMs = this.#options.clock.monotonicMs();
-    const isSlow = (candidate: Connection) =>
-      nowMs - (this.#pending.get(candidate)?.sinceMs ?? nowMs) >= fairHandshakeMs;
-    const victim = this.#pool.evictFor(address, { isIdle: isSlow });
-    if (victim === undefined)
-      return `${this.#pending.size} handshakes are already in progress${advice(settingNames?.all)}`;
+    if (maxWaiting > 0 || this.#hasSlotFor(address) || this.#evict({}, address)) return null;
+    return `${this.#running.size} handshakes are already in progress${advice(settingNames?.all)}`;
+  }
+
+  /** Closes a slow handshake, or else one that the policy gives up for `address`. Returns whether there was one. */
+  #evict(policy: Pick<EvictionPolicy<Accepted>, "surplus">, address = ""): boolean {
+    const { clock, limits } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const allowed = { unansweredMs: limits.fairHandshakeMs, answeredMs: limits.handshakeTimeoutMs / 2 };
+    const isSlow = ({ progress }: Accepted) => progress?.isSlow(nowMs, allowed) === true;
+    const victim = this.#running.evictFor(address, { ...policy, isIdle: isSlow });
+    if (victim === undefined) return false;
     const problem = isSlow(victim)
       ? "the handshake limit is reached, and this handshake was slow"
       : "the handshake limit is reached, and its address has the most handshakes in progress";
-    victim.destroy(new Error(problem));
-    this.#end(victim);
-    return null;
+    this.#remove(victim);
+    victim.connection.destroy(new Error(problem));
+    return true;
+  }
+
+  #refuse(accepted: Accepted, problem: string): void {
+    const { metrics } = this.#options;
+    if (metrics !== undefined) metrics.handshakesRefused++;
+    this.#recordFailure(accepted.address, problem);
+    this.#abort(accepted);
+  }
+
+  #abort(accepted: Accepted): void {
+    this.#remove(accepted);
+    accepted.connection.onClose = ignore;
+    accepted.connection.destroy();
+  }
+
+  /** Returns false if the connection had been removed before. */
+  #remove(accepted: Accepted): boolean {
+    if (!this.#accepted.delete(accepted)) return false;
+    const { address, timer, progress } = accepted;
+    timer?.cancel();
+    if (progress === null) this.#waiting.delete(accepted);
+    else this.#running.delete(accepted);
+    const remainingCount = (this.#perAddress.get(address) ?? 1) - 1;
+    if (remainingCount === 0) this.#perAddress.delete(address);
+    else this.#perAddress.set(address, remainingCount);
+    return true;
   }
 
   /**
@@ -191,12 +274,18 @@ export class HandshakeStage implements Handshake {
    *
    * @param problem null if the client simply disconnected, as TCP health checks do; nothing is logged then
    */
-  #recordFailure({ remoteAddress: client }: Pick<Connection, "remoteAddress">, problem: string | null): void {
+  #recordFailure(client: string, problem: string | null): void {
     const { log, metrics } = this.#options;
     if (metrics !== undefined) metrics.handshakesFailed++;
     if (problem === null) return;
     log.warn("a connection closed before its handshake completed", { client, problem });
   }
+}
+
+function ignore(): void {}
+
+function advice(setting: string | undefined): string {
+  return setting === undefined ? "" : `; if these clients are legitimate, raise ${setting}`;
 }
 
 /**

@@ -66,6 +66,7 @@ export { NameLookup, nameLookup, sharedLookup } from "./name-lookup.ts";
 export {
   type Connection,
   type ConnectOptions,
+  type HandshakeState,
   isWildcardAddress,
   type Listener,
   type ListenOptions,

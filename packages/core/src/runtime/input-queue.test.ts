@@ -83,7 +83,7 @@ for (const { costMs, cpuShare, expected } of [
       queue.push("client", () => (waitedMs[name] = clock.monotonicMs() - costMs));
     }
     await clock.run(0);
-    assert.deepEqual([queues.other.runNow(clock.step("new")), queues.same.forceNext()], [expected.other === 0, false]);
+    assert.equal(queues.other.runNow(clock.step("new")), expected.other === 0);
     await clock.run(1000);
     assert.deepEqual(waitedMs, expected);
   });

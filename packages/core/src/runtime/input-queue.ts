@@ -78,15 +78,6 @@ export class InputQueue {
     return true;
   }
 
-  /** Runs the step that is next, even if the turn has no time left. Returns false if there is none, or during a rest. */
-  forceNext(): boolean {
-    const startMs = this.#clock.monotonicMs();
-    if (this.#length === 0 || this.#restMs(startMs) > 0) return false;
-    this.#runNext();
-    this.#endStep(startMs);
-    return true;
-  }
-
   /** Runs the step in a later turn, after the earlier steps of its address. Has no effect if it is already waiting. */
   push(address: string, step: InputStep): void {
     const earlierCount = this.#steps.countOf(address);

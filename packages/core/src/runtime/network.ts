@@ -91,6 +91,11 @@ export interface Connection {
   onEnd: () => void;
   /** Called once the connection is closed. `error` is null after a clean shutdown. */
   onClose: (error: Error | null) => void;
+  /**
+   * Called by the handshake of an accepted connection when its state changes. It is "queued" while it waits for this
+   * server. While it waits for the peer, it is "unanswered" until the server has responded, and "answered" afterwards.
+   */
+  onHandshakeState?: ((state: "unanswered" | "answered" | "queued") => void) | undefined;
 
   /**
    * Sends `bytes`, which must not change until `bufferedBytes` no longer counts them. Returns false to signal backpressure:
@@ -113,15 +118,20 @@ export interface Connection {
    */
   startTls?(start: StartTls): void;
   /**
-   * Runs a handshake in the I/O thread that owns the socket; see `threadHandshake`. It must be called in `onConnection`.
-   * On success `security` is set and `onConnect` is called. On failure `onClose` is called.
+   * Runs a handshake in the I/O thread that owns the socket; see `threadHandshake`. It must be called in `onConnection`,
+   * or after `postponeStart`. On success `security` is set and `onConnect` is called. On failure `onClose` is called.
    */
   startHandshake?(name: string): void;
+  /** Keeps an I/O thread from reading ahead until `startHandshake` or `resume`. Call it in `onConnection`, after `pause`. */
+  postponeStart?(): void;
   /** Flushes the buffered data and ends the stream. The connection closes once both sides have ended. */
   end(): void;
   /** Closes immediately and discards buffered data. `onClose` receives `reason`. */
   destroy(reason?: Error): void;
 }
+
+/** See {@link Connection.onHandshakeState}. */
+export type HandshakeState = Parameters<NonNullable<Connection["onHandshakeState"]>>[0];
 
 export interface Listener {
   readonly host: string;

@@ -56,7 +56,7 @@ export const tlsPortSettings = {
     form: "property",
     kind: integer({ min: -1 }),
     default: "-1",
-    doc: "Maximum number of concurrent client TLS handshakes. A burst of clients waits, and at the limit the server closes a connection. -1 means 1000, and 0 means no limit. maxClientCnxns also limits the handshakes per address.",
+    doc: "Maximum number of concurrent client TLS handshakes. At the limit, new connections wait, and the server closes those whose clients are silent. -1 means 1000, and 0 means no limit. maxClientCnxns also limits the handshakes per address.",
   }),
   fipsMode: withDefault("fips-mode", {
     form: "property",

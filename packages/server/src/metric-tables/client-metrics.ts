@@ -77,7 +77,7 @@ export const connectionMetrics: readonly MetricDefinition[] = [
   gauge(
     "outstanding_tls_handshake",
     "connections",
-    "Connections with a TLS handshake in progress.",
+    "Connections whose TLS handshake is in progress or waits to start.",
     ({ server }) => server?.listener.pendingHandshakes,
   ),
   counter("unsuccessful_handshake", "connections", "Connections whose TLS handshake failed.", "handshakesFailed"),

@@ -6,6 +6,7 @@ import {
   type Listener,
   type Logger,
   LogThrottle,
+  maxOpenFiles,
 } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { type ClientConnection, ClientListener } from "../connections/index.ts";
@@ -16,6 +17,10 @@ import type { ServerStatus } from "./server-status.ts";
 
 /** File descriptors that client connections must leave free, for this server's files and for other servers. */
 const SPARE_DESCRIPTORS = 64;
+/** The share of all file descriptors for the connections that wait for a handshake on one port. */
+const WAITING_DESCRIPTOR_SHARE = 1 / 4;
+/** One connection may wait for a handshake for each this many bytes of the memory budget. Its objects take a quarter of that. */
+const BUDGET_BYTES_PER_WAITING = 16 << 10;
 
 /** Answers the four-letter word encoded in `word`. Returns false if it is none, but the length of a ConnectRequest. */
 export type FourLetterWordHandler = (
@@ -68,8 +73,8 @@ export class ClientPort {
       clock,
       log,
     });
-    const handshakes = (handshake: Handshake) =>
-      new HandshakeStage({ handshake, limits: clientHandshakeLimits(config), clock, log, metrics: stats });
+    const limits = clientHandshakeLimits(config, environment.budget.floorBytes);
+    const handshakes = (handshake: Handshake) => new HandshakeStage({ handshake, limits, clock, log, metrics: stats });
     this.#plainHandshakes = handshakes(environment.handshakes.clients);
     this.#secureHandshakes = handshakes(environment.handshakes.secureClients);
     this.listener = new ClientListener({
@@ -170,11 +175,17 @@ export class ClientPort {
   }
 }
 
-function clientHandshakeLimits({ maxHandshakes, maxClientCnxns, clientTls }: ServerConfig): HandshakeLimits {
+function clientHandshakeLimits(
+  { maxHandshakes, maxClientCnxns, clientTls }: ServerConfig,
+  budgetBytes: number,
+): HandshakeLimits {
+  const files = maxOpenFiles();
+  const descriptors = files === -1 ? Number.POSITIVE_INFINITY : WAITING_DESCRIPTOR_SHARE * files;
   return {
     ...DEFAULT_HANDSHAKE_LIMITS,
     maxHandshakes: maxHandshakes === -1 ? DEFAULT_HANDSHAKE_LIMITS.maxHandshakes : maxHandshakes,
     maxHandshakesPerAddress: maxClientCnxns,
+    maxWaiting: Math.ceil(Math.min(descriptors, budgetBytes / BUDGET_BYTES_PER_WAITING)),
     settingNames: { all: "netty.server.outstandingHandshake.limit", perAddress: "maxClientCnxns" },
     handshakeTimeoutMs: clientTls.handshakeTimeoutMs || DEFAULT_HANDSHAKE_LIMITS.handshakeTimeoutMs,
   };

@@ -32,7 +32,7 @@ export interface HandshakeOutcome {
   verify(): string | null;
 }
 
-export interface HandshakeCallbacks {
+export interface HandshakeCallbacks extends Pick<TlsTransportOptions, "onState"> {
   /** Runs a later step of the handshake, and confines its exceptions. */
   confine(step: () => void): void;
   /** Not called if the connection closes during the handshake. */
@@ -48,13 +48,6 @@ interface Accepted {
 
 /** The longest delay of a timer. Callers enforce the configured handshake timeout by destroying the TCP socket. */
 const NO_TIMEOUT_MS = 2 ** 31 - 1;
-/**
- * The number of waiting handshakes above which connections are accepted more slowly. It is well above the default
- * maxClientCnxns, so that one client cannot cause that, and well below the default limit of 1,000 handshakes.
- */
-const BACKPRESSURE_LENGTH = 256;
-/** The time after which one accepted connection makes no further handshake continue. */
-const BACKPRESSURE_MS = 40;
 /** What OpenSSL has decoded of unfinished handshakes may be as large as this many handshakes of the maximum size. */
 const DECODED_HANDSHAKES = 64;
 /**
@@ -108,19 +101,6 @@ export class TlsAcceptor {
   }
 
   /**
-   * Call this for each accepted connection. While many handshakes wait, it continues some, so that the server accepts
-   * connections no faster than it handles them. The rest of a reconnection storm then waits in the kernel's accept queue,
-   * instead of being refused at the handshake limit and evicting the handshakes whose turn has come.
-   */
-  applyBackpressure(): void {
-    const { hellos, handshakes } = this.#queues;
-    const endMs = systemClock.monotonicMs() + BACKPRESSURE_MS;
-    while (hellos.length + handshakes.length > BACKPRESSURE_LENGTH && systemClock.monotonicMs() < endMs) {
-      if (!handshakes.forceNext() && !hellos.forceNext()) return;
-    }
-  }
-
-  /**
    * Takes over the input of a socket, and queues its handshake. If the connection closes before that completes, `socket` emits "close".
    * @param received the bytes that were already read from the socket; they are borrowed
    */
@@ -135,6 +115,7 @@ export class TlsAcceptor {
       memory: this.#memory,
       maxWriteBytes,
       onStart: () => callbacks.confine(() => this.#start({ socket, transport, filter }, callbacks)),
+      onState: callbacks.onState,
       problemOf(part) {
         let problem: string | null = "an internal error in the handshake";
         callbacks.confine(() => {

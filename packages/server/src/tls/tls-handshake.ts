@@ -77,7 +77,6 @@ export class TlsHandshake implements Handshake {
   }
 
   accept(connection: Connection, onReady: () => void): void {
-    this.#options.acceptor.applyBackpressure();
     connection.onData = (chunk) => {
       if (chunk[0] === HANDSHAKE_RECORD) return this.#acceptTls(connection, chunk, onReady);
       if (!this.#options.allowsPlain) return connection.destroy(new Error(PLAIN_REFUSED));
@@ -112,6 +111,7 @@ export class TlsHandshake implements Handshake {
       start: (socket, onHandshake, attach) => {
         acceptor.accept(socket, received, {
           confine: (step) => continueHandshake(connection, step),
+          onState: (state) => connection.onHandshakeState?.(state),
           onOutcome: (outcome) => {
             if (servesClients) splitLastRecord(outcome.secured);
             attach(outcome, outcome.error);
@@ -187,6 +187,7 @@ export class TlsHandshake implements Handshake {
       return (await revocations?.[role].problemOf(chain)) ?? null;
     };
     connection.pause();
+    connection.onHandshakeState?.("queued");
     continueHandshakeAfter(connection, findProblem(), (problem) => {
       if (problem !== null) return connection.destroy(new Error(problem));
       connection.resume();

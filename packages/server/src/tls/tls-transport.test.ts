@@ -8,12 +8,11 @@ import { Duplex } from "node:stream";
 import { mock, type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
-import { type Connection, InputQueue, silentLogger, VirtualClock } from "@vivarium/core/runtime";
-import { createTempDirectory, FakeConnection, slowSteps } from "@vivarium/test-support";
+import { type Connection, InputQueue, VirtualClock } from "@vivarium/core/runtime";
+import { createTempDirectory, slowSteps } from "@vivarium/test-support";
 import { HandshakeMemory } from "./handshake-memory.ts";
-import { openHandshakes } from "./open-handshakes.ts";
 import { issue, pemOf } from "./testing/certificates.ts";
-import { clientSettings, configOf, SecurePort, type Settings } from "./testing/secure-port.ts";
+import { clientSettings, SecurePort, type Settings } from "./testing/secure-port.ts";
 import { testdata } from "./testing/testdata.ts";
 import { DATA_RECORD, HANDSHAKE_RECORD } from "./tls-records.ts";
 import { LARGE_HANDSHAKE_BYTES, TlsTransport } from "./tls-transport.ts";
@@ -49,10 +48,20 @@ function openTransport({
   const seen = { starts: 0, bytes: 0, error: "" };
   const socket = new Socket().on("error", ({ message }) => (seen.error = message));
   const onStart = () => seen.starts++;
-  const transport = new TlsTransport({ socket, queues, handshakeLimit, memory, onStart, problemOf, hasChain });
+  const states: string[] = [];
+  const onState = (state: string) => states.push(state);
+  const transport = new TlsTransport({ socket, queues, handshakeLimit, memory, onStart, onState, problemOf, hasChain });
   transport.on("data", ({ length }: Uint8Array) => (seen.bytes += length));
-  return { clocks, queues, seen, socket, transport };
+  return { clocks, queues, seen, states, socket, transport };
 }
+
+test("a handshake counts as queued until all its input is read", async () => {
+  const { clocks, states, socket } = openTransport();
+  socket.push(record(HANDSHAKE_RECORD, 3000));
+  assert.deepEqual(states, ["queued"]);
+  await clocks.handshakes.run(0);
+  assert.deepEqual(states, ["queued", "unanswered"]);
+});
 
 test("no handshake starts for a client that disconnects while it waits", async () => {
   const { clocks, queues, seen, socket } = openTransport();
@@ -86,9 +95,8 @@ for (const [hasChain, expected] of [
     first.transport.on("data", () => (order += "1"));
     second.transport.on("data", () => (order += "2"));
     for (const { socket } of [first, second]) socket.push(record(HANDSHAKE_RECORD, 7000));
-    first.queues.hellos.forceNext();
     await nextTurn();
-    assert.equal(order, "1", "no part skips the queue");
+    assert.equal(order, "", "no part skips the queue");
     await first.clocks.handshakes.run(0);
     assert.equal(order, expected);
   });
@@ -354,31 +362,4 @@ test("the last flights of handshakes are spread over turns too", async (t) => {
   assert.deepEqual(new Set(echoes), new Set(["hello"]));
   // One handshake exhausts the budget for new input, and one that for waiting input.
   assert.ok(steps.mostPerTurn <= 2, `${steps.mostPerTurn} handshakes in one turn`);
-});
-
-test("in a reconnection storm, connections are accepted no faster than handshakes start, even with little CPU", async (t) => {
-  const { secureClients, close } = await openHandshakes({
-    config: configOf(clientSettings),
-    clock: new VirtualClock(),
-    logger: silentLogger,
-  });
-  t.after(close);
-  const steps = slowSteps(t, 50);
-  const sockets: Socket[] = [];
-  let started = 0;
-  // All of this happens in one turn, as if deferred work were delayed for the burst.
-  for (let count = 1; count <= 400; count++) {
-    const socket = new Socket();
-    sockets.push(socket);
-    // The server's first response is an alert, because the ClientHello is empty.
-    socket.write = () => {
-      started = steps.take();
-      return true;
-    };
-    const connection = new FakeConnection({ startTls: ({ wrap }) => void wrap(socket, noop, noop) });
-    secureClients.accept(connection, noop);
-    connection.onData(Uint8Array.of(HANDSHAKE_RECORD, 3, 3, 0, 4, 1, 0, 0, 0));
-    assert.ok(count - started <= 257, `${count} connections were accepted, but only ${started} handshakes started`);
-  }
-  for (const socket of sockets) socket.destroy();
 });

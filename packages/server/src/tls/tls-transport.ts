@@ -3,13 +3,14 @@ import { Duplex } from "node:stream";
 import {
   clientKeyOf,
   freeMemory,
+  type HandshakeState,
   type InputQueue,
   type InputReader,
   PacedInput,
   yieldToEventLoop,
 } from "@vivarium/core/runtime";
-import type { HandshakeMemory, UnfinishedHandshake } from "./handshake-memory.ts";
 import type { HandshakeLimit } from "./chain-cost.ts";
+import type { HandshakeMemory, UnfinishedHandshake } from "./handshake-memory.ts";
 import { limitWrites } from "./limit-writes.ts";
 import type { TlsFiles } from "./tls-context.ts";
 import { HANDSHAKE_RECORD, RecordScanner } from "./tls-records.ts";
@@ -58,6 +59,8 @@ export interface TlsTransportOptions {
   readonly maxWriteBytes?: number | undefined;
   /** Creates the TLS socket on this transport. Called when the handshake's turn has come. */
   onStart(): void;
+  /** Called when the unfinished handshake begins to wait for this server, or for the peer. */
+  readonly onState?: ((state: HandshakeState) => void) | undefined;
   /** Sees each part of the handshake before OpenSSL does. Returns the reason to close the connection instead, or null. */
   problemOf(part: Uint8Array): string | null;
   /** Whether the peer's certificate chain is complete, so that OpenSSL has decoded it. */
@@ -81,6 +84,7 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
   readonly #restartSocket: Socket["_read"];
   #handshakeBytes = 0;
   #hasAnswered = false;
+  #state: HandshakeState = "unanswered";
   /**
    * The queue in which OpenSSL has decoded the peer's chain. The rest of the handshake goes first there, so that this queue
    * decodes no other chain meanwhile. In another queue it would go first without having waited for a turn.
@@ -127,7 +131,11 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
 
   /** Accepts a borrowed chunk from the TCP socket, or null at its end. Returns whether the socket may read more. */
   receive(chunk: Uint8Array | null): boolean {
-    if (chunk !== null) return this.#input.receive(chunk);
+    if (chunk !== null) {
+      const mayRead = this.#input.receive(chunk);
+      this.#reportState();
+      return mayRead;
+    }
     // No signature is spent on a client that has given up while it waited, as many do in a reconnection storm.
     if (this.#handshakeBytes === 0) this.destroy();
     else this.#input.receiveEnd();
@@ -199,10 +207,19 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     if (hasChain() && length === bytes.length) this.#reportDecoded();
     void Promise.resolve().then(() => {
       this.#awaitsMicrotasks = false;
+      this.#reportState();
       const isInHello = !this.#hasAnswered && this.#handshakeBytes < MAX_HELLO_BYTES;
       this.#input.wake(isInHello || (hasChain() && this.#secured === null));
     });
     return length;
+  }
+
+  #reportState(): void {
+    if (this.#secured !== null) return;
+    const state = this.#input.heldBytes > 0 ? "queued" : this.#hasAnswered ? "answered" : "unanswered";
+    if (state === this.#state) return;
+    this.#state = state;
+    this.#options.onState?.(state);
   }
 
   #reportDecoded(): void {

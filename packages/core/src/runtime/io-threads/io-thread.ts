@@ -139,6 +139,8 @@ export class IoThread {
         return this.#acceptors.get(message.listenerId)?.options.onError?.(errorFrom(message.error));
       case "ready":
         return this.#connections.get(message.id)?.receiveReady(message.security);
+      case "handshakeState":
+        return this.#connections.get(message.id)?.onHandshakeState?.(message.state);
       case "handshakeException":
         return this.#options.onHandshakeException(message.peer, errorFrom(message.error));
       case "blocked":

@@ -1,6 +1,6 @@
 /** The messages between the main thread and an I/O thread, other than connection data, and the flow-control limits. */
 import { toError } from "../../base/index.ts";
-import type { Connection, ListenOptions, Security } from "../network.ts";
+import type { Connection, HandshakeState, ListenOptions, Security } from "../network.ts";
 
 /** An I/O thread stops reading a socket when the main thread has not consumed this much of its input. */
 export const INPUT_WINDOW_BYTES = 64 << 10;
@@ -41,6 +41,7 @@ export type ToMainThread =
   | { readonly type: "accepted"; readonly listenerId: number; readonly id: number; readonly addresses: Addresses }
   | { readonly type: "acceptFailed"; readonly listenerId: number; readonly error: ErrorFields }
   | { readonly type: "ready"; readonly id: number; readonly security: Security | undefined }
+  | { readonly type: "handshakeState"; readonly id: number; readonly state: HandshakeState }
   | { readonly type: "handshakeException"; readonly peer: string; readonly error: ErrorFields }
   /** The socket did not take all output. This is repeated with its progress, until the next confirmation ends that state. */
   | { readonly type: "blocked"; readonly id: number; readonly sentBytes: number | undefined }

@@ -37,6 +37,7 @@ export class ProxyConnection implements Connection {
   onDrain: () => void = noop;
   onEnd: () => void = () => this.end();
   onClose: (error: Error | null) => void = noop;
+  onHandshakeState: Connection["onHandshakeState"];
 
   readonly #id: number;
   readonly #channel: ProxyConnectionOptions["channel"];
@@ -45,6 +46,7 @@ export class ProxyConnection implements Connection {
   #state: "open" | "ended" | "destroyed" | "closed" = "open";
   #destroyReason: Error | null = null;
   #isStarted = false;
+  #isStartPostponed = false;
   #isPaused = false;
   #unconfirmedOutputBytes = 0;
   #needsDrain = false;
@@ -100,12 +102,17 @@ export class ProxyConnection implements Connection {
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
+    if (this.#isStartPostponed && !this.#isStarted) this.#start(null);
     // As with a socket, the callbacks do not run inside `resume`.
     if (this.#heldLength > 0 || this.#isEndHeld) setImmediate(() => this.#releaseHeld());
   }
 
+  postponeStart(): void {
+    this.#isStartPostponed = true;
+  }
+
   startHandshake(name: string): void {
-    invariant(!this.#isStarted, "a handshake in an I/O thread must start in onConnection");
+    invariant(!this.#isStarted, "a handshake in an I/O thread must start before the socket is read");
     this.#start(name);
   }
 
@@ -124,9 +131,9 @@ export class ProxyConnection implements Connection {
     else this.#channel.sendMessage({ type: "destroy", id: this.#id });
   }
 
-  /** Lets the I/O thread read the socket, unless `onConnection` has started a handshake. */
+  /** Lets the I/O thread read the socket, unless `onConnection` has started a handshake or postponed that. */
   startUnlessStarted(): void {
-    if (!this.#isStarted) this.#start(null);
+    if (!this.#isStarted && !this.#isStartPostponed) this.#start(null);
   }
 
   receiveReady(security: Security | undefined): void {

@@ -71,6 +71,7 @@ export class SocketRelay {
       connection.onData = onData;
       return;
     }
+    connection.onHandshakeState = (state) => this.#channel.sendMessage({ type: "handshakeState", id: this.#id, state });
     runConfinedHandshake(connection, {
       clock: { defer: setImmediate },
       start: (confined, onReady) => handshake.accept(confined, onReady),

@@ -5,6 +5,7 @@ import {
   type Connection,
   collectLogs,
   DEFAULT_HANDSHAKE_LIMITS,
+  type HandshakeLimits,
   HandshakeStage,
   type Handshakes,
   handshakeExceptions,
@@ -65,6 +66,7 @@ export class SecurePort {
   static async open(
     settings: Settings,
     portKind: Exclude<keyof Handshakes, "close" | "missingUsages"> = "secureClients",
+    limitOverrides: Partial<HandshakeLimits> = {},
   ): Promise<SecurePort> {
     const securePort = new SecurePort();
     const { clock, logs } = securePort;
@@ -73,7 +75,7 @@ export class SecurePort {
     const network = threads?.network ?? securePort.network;
     securePort.#threads = threads?.network;
     const handshakes = threads ? { ...plainHandshakes, ...threads.handshakes } : await openHandshakes(options);
-    const limits = { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 100, handshakeTimeoutMs: 600_000 };
+    const limits = { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 100, handshakeTimeoutMs: 600_000, ...limitOverrides };
     const log = new LogThrottle({ logger: logs.logger, clock });
     const stage = new HandshakeStage({ handshake: handshakes[portKind], limits, clock, log });
     securePort.#stage = stage;
