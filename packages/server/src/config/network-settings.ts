@@ -117,7 +117,7 @@ export const requestSettings = {
     form: "unprefixed",
     kind: integer({ min: 1024, unit: "bytes" }),
     default: "1048575",
-    doc: "Maximum size of a client request, and therefore of a znode. Set the same value on clients.",
+    doc: "Maximum size of a client request, and therefore of a znode. Set the same value on clients. The server warns at startup if it exceeds a quarter of `bufferMemoryLimit`.",
   }),
   globalOutstandingLimit: withDefault("globalOutstandingLimit", {
     form: "property",

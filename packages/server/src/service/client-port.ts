@@ -21,6 +21,8 @@ const SPARE_DESCRIPTORS = 64;
 const WAITING_DESCRIPTOR_SHARE = 1 / 4;
 /** One connection may wait for a handshake for each this many bytes of the memory budget. Its objects take a quarter of that. */
 const BUDGET_BYTES_PER_WAITING = 16 << 10;
+/** A request and its reply can hold this many times their size in the memory budget. */
+const COPIES_OF_REQUEST = 4;
 
 /** Answers the four-letter word encoded in `word`. Returns false if it is none, but the length of a ConnectRequest. */
 export type FourLetterWordHandler = (
@@ -73,6 +75,7 @@ export class ClientPort {
       clock,
       log,
     });
+    warnOfLargeRequests(config, environment.budget.floorBytes, logger);
     const limits = clientHandshakeLimits(config, environment.budget.floorBytes);
     const handshakes = (handshake: Handshake) => new HandshakeStage({ handshake, limits, clock, log, metrics: stats });
     this.#plainHandshakes = handshakes(environment.handshakes.clients);
@@ -173,6 +176,19 @@ export class ClientPort {
     const network = environment.ioThreads?.network ?? environment.network;
     return this.listener.listen({ network, handshakes, isSecure }, listenOptions);
   }
+}
+
+function warnOfLargeRequests({ maxBufferBytes }: ServerConfig, budgetBytes: number, logger: Logger): void {
+  const fittingBytes = Math.floor(budgetBytes / COPIES_OF_REQUEST);
+  if (maxBufferBytes <= fittingBytes) return;
+  logger.warn(
+    "jute.maxbuffer is too large for the memory limit, so a client with a large request may be disconnected",
+    {
+      maxBufferBytes,
+      budgetBytes,
+      advice: `lower jute.maxbuffer to ${fittingBytes}, give the server more memory, or raise bufferMemoryLimit to ${COPIES_OF_REQUEST * maxBufferBytes}`,
+    },
+  );
 }
 
 function clientHandshakeLimits(
