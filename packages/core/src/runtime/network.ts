@@ -62,7 +62,7 @@ export interface Connection {
   readonly bufferedBytes: number;
   /**
    * The memory that the connection holds besides the caller's buffers: input that it read ahead while paused, and its
-   * own copy of buffered output. It can grow without a callback. Only accepted TLS connections, and the connections of
+   * own buffers for output. It can grow without a callback. Only accepted TLS connections, and the connections of
    * I/O threads, hold any.
    */
   readonly heldBytes?: number;

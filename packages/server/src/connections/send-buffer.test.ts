@@ -46,3 +46,18 @@ test("a socket that keeps sending but never drains holds only its unsent buffers
   }
   assert.ok(sendBuffer.socketBytes < 500_000, `${sendBuffer.socketBytes} bytes are held for three writes`);
 });
+
+for (const size of [3000, 5000, 30_000, 100_000]) {
+  test(`an idle connection keeps at most 4 KiB after a reply of ${size} bytes`, () => {
+    const socket = new FakeConnection({ write: () => true });
+    const host = { needsFlush: () => undefined, stats: new ServerStats() };
+    const stats = new ConnectionStats({ nowMs: 0, wallMs: 0 });
+    const sendBuffer = new SendBuffer({ socket, host, stats, memory: { update() {} } });
+    for (const length of [size, 200]) {
+      sendBuffer.send(new Uint8Array(length));
+      sendBuffer.flush();
+      const keptBytes = sendBuffer.out.bytes.length + sendBuffer.socketBytes;
+      assert.ok(keptBytes <= 4096, `it keeps ${keptBytes} bytes`);
+    }
+  });
+}

@@ -21,8 +21,10 @@ const REPLY_START_BYTES = 4 + REPLY_HEADER_BYTES;
 const WRITE_OVERHEAD_BYTES = 256;
 /** Enough for the replies to a ping and to setData. The buffer of a client that reads grows as needed. */
 const FIRST_OUTPUT_BYTES = 128;
-/** A buffer that has grown beyond this is returned to the pool once it is sent. */
-const KEPT_OUTPUT_BYTES = 64 << 10;
+/** A buffer that has grown beyond this is returned to the pool once it is sent, so that idle connections stay small. */
+const KEPT_OUTPUT_BYTES = 4 << 10;
+/** Up to this size, growing a kept buffer again costs less than a new writer that grows in one step. */
+const REGROWN_OUTPUT_BYTES = 64 << 10;
 
 /** Output buffers, shared by all connections. */
 const outputMemory = new BufferPool(16 << 20, freeMemory);
@@ -204,6 +206,9 @@ export class SendBuffer {
     const isSent = socket.bufferedBytes === 0;
     if (isSent && out.bytes.length <= KEPT_OUTPUT_BYTES) {
       out.reset();
+    } else if (isSent && out.bytes.length <= REGROWN_OUTPUT_BYTES) {
+      outputMemory.release(out.bytes);
+      out.moveTo(outputMemory.acquire(KEPT_OUTPUT_BYTES));
     } else {
       this.#queuedBytes += out.length;
       this.#keepUntilSent(out.bytes);

@@ -14,7 +14,7 @@ function openStream(onPart: (stream: Writable) => Error | null = () => null) {
       setImmediate(() => callback(onPart(stream)));
     },
   });
-  limitWrites(stream, 4);
+  limitWrites(stream, () => 4);
   return { parts, stream };
 }
 

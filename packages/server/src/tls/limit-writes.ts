@@ -15,9 +15,10 @@ interface QueuedWrite {
  * - Node.js passes an empty write on without noting that it is in flight, and fails an assertion if input makes OpenSSL
  *   write an alert meanwhile. An HTTP response can end with such a write.
  *
- * @param maxPartBytes the most that is encrypted at once, which is also the most that is sent in one event-loop turn
+ * @param partBytesFor is called once with the length of each write. It returns the most that is encrypted at once, which is also
+ *   the most that is sent in one event-loop turn.
  */
-export function limitWrites(secured: Writable, maxPartBytes: number): void {
+export function limitWrites(secured: Writable, partBytesFor: (length: number) => number): void {
   const write = secured._write.bind(secured);
   const writev = secured._writev?.bind(secured);
   const writeParts = (parts: Iterator<Uint8Array, void>, callback: Callback): void => {
@@ -27,15 +28,17 @@ export function limitWrites(secured: Writable, maxPartBytes: number): void {
       error || secured.destroyed ? callback(error) : writeParts(parts, callback),
     );
   };
-  const isOnePart = (length: number) => length > 0 && length <= maxPartBytes;
 
   secured._write = (chunk, encoding, callback) => {
-    if (isOnePart(chunk.length)) write(chunk, encoding, callback);
+    const maxPartBytes = partBytesFor(chunk.length);
+    if (chunk.length > 0 && chunk.length <= maxPartBytes) write(chunk, encoding, callback);
     else writeParts(partsOf([{ chunk, encoding }], maxPartBytes), callback);
   };
   if (writev === undefined) return;
   secured._writev = (writes, callback) => {
-    if (isOnePart(writes.reduce((sum, { chunk }) => sum + chunk.length, 0))) writev(writes, callback);
+    const length = writes.reduce((sum, { chunk }) => sum + chunk.length, 0);
+    const maxPartBytes = partBytesFor(length);
+    if (length > 0 && length <= maxPartBytes) writev(writes, callback);
     else writeParts(partsOf(writes, maxPartBytes), callback);
   };
 }

@@ -8,6 +8,7 @@ import { isSameAuthority } from "./certificate-path.ts";
 import { ChainFilter } from "./chain-filter.ts";
 import { clientCertificateProblem, isValidForClientAuth } from "./client-certificate.ts";
 import { HandshakeMemory } from "./handshake-memory.ts";
+import { LargeParts } from "./large-parts.ts";
 import type { TlsContext } from "./tls-context.ts";
 import { type TlsQueues, TlsTransport, type TlsTransportOptions } from "./tls-transport.ts";
 
@@ -87,6 +88,7 @@ export class TlsAcceptor {
     records: new InputQueue(systemClock),
   };
   readonly #memory: HandshakeMemory;
+  readonly #largeParts = new LargeParts();
   #context: TlsContext;
   /** The wall-clock time at which an intermediate CA in the trust store next becomes valid or expires. */
   #refreshAtMs: number;
@@ -113,6 +115,7 @@ export class TlsAcceptor {
       queues: this.#queues,
       handshakeLimit,
       memory: this.#memory,
+      largeParts: this.#largeParts,
       maxWriteBytes,
       onStart: () => callbacks.confine(() => this.#start({ socket, transport, filter }, callbacks)),
       onState: callbacks.onState,

@@ -11,6 +11,7 @@ import { TLSSocket } from "node:tls";
 import { type Connection, InputQueue, VirtualClock } from "@vivarium/core/runtime";
 import { createTempDirectory, slowSteps } from "@vivarium/test-support";
 import { HandshakeMemory } from "./handshake-memory.ts";
+import { LARGE_PART_BUFFER_BYTES, LargeParts } from "./large-parts.ts";
 import { issue, pemOf } from "./testing/certificates.ts";
 import { clientSettings, SecurePort, type Settings } from "./testing/secure-port.ts";
 import { testdata } from "./testing/testdata.ts";
@@ -42,6 +43,7 @@ function openTransport({
   problemOf = (): string | null => null,
   hasChain = (): boolean => false,
   memory = new HandshakeMemory(1 << 20),
+  largeParts = new LargeParts(),
   port = openQueues(),
 } = {}) {
   const { clocks, queues } = port;
@@ -50,7 +52,17 @@ function openTransport({
   const onStart = () => seen.starts++;
   const states: string[] = [];
   const onState = (state: string) => states.push(state);
-  const transport = new TlsTransport({ socket, queues, handshakeLimit, memory, onStart, onState, problemOf, hasChain });
+  const transport = new TlsTransport({
+    socket,
+    queues,
+    handshakeLimit,
+    memory,
+    largeParts,
+    onStart,
+    onState,
+    problemOf,
+    hasChain,
+  });
   transport.on("data", ({ length }: Uint8Array) => (seen.bytes += length));
   return { clocks, queues, seen, states, socket, transport };
 }
@@ -238,7 +250,60 @@ test("output that the client does not read is held, and is not in transit", () =
   transport.onSecure(secured as Socket);
   secured.write(Buffer.alloc(16 << 20));
   assert.notEqual(socket.writableLength, 0);
-  assert.deepEqual([transport.heldBytes, transport.isOutputInTransit], [socket.writableLength, false]);
+  assert.equal(transport.heldBytes, socket.writableLength + LARGE_PART_BUFFER_BYTES);
+  assert.equal(transport.isOutputInTransit, false);
+});
+
+/** An established connection. `send` writes a reply, and returns the size of the largest part that was encrypted. */
+function openReader(largeParts: LargeParts) {
+  const { transport } = openTransport({ largeParts });
+  let mostBytes = 0;
+  const secured = new Duplex({
+    write(part: Uint8Array, _encoding, done) {
+      mostBytes = Math.max(mostBytes, part.length);
+      done();
+    },
+  });
+  transport.onSecure(secured as Socket);
+  const send = (length: number): number => {
+    mostBytes = 0;
+    secured.write(Buffer.allocUnsafe(length));
+    return mostBytes;
+  };
+  return { transport, send };
+}
+
+test("of many clients that read a large value once, few get large parts, and those report the buffer", () => {
+  const largeParts = new LargeParts();
+  const outcomes = Array.from({ length: 500 }, () => {
+    const { transport, send } = openReader(largeParts);
+    return [send(100_000), transport.heldBytes];
+  });
+  const large = Array(43).fill([65_536, LARGE_PART_BUFFER_BYTES]);
+  assert.deepEqual(outcomes, [...large, ...Array(457).fill([16_000, 0])]);
+});
+
+test("a client that keeps reading large values gets large parts after many that have read one", () => {
+  const largeParts = new LargeParts();
+  for (let count = 0; count < 500; count++) openReader(largeParts).send(100_000);
+  const { send } = openReader(largeParts);
+  assert.deepEqual([send(100_000), send(100_000)], [16_000, 65_536]);
+});
+
+test("small replies never earn large parts", () => {
+  const { transport, send } = openReader(new LargeParts());
+  for (let count = 0; count < 100; count++) send(16_000);
+  assert.equal(transport.heldBytes, 0);
+});
+
+test("a closed connection leaves its large parts to the next one", () => {
+  const largeParts = new LargeParts();
+  for (let count = 0; count < 100; count++) {
+    const { transport, send } = openReader(largeParts);
+    if (count % 2 === 0) assert.equal(send(20_000), 20_000);
+    transport.destroy();
+    send(20_000);
+  }
 });
 
 test("a handshake that the server has answered does not wait behind new ones", async () => {

@@ -11,6 +11,7 @@ import {
 } from "@vivarium/core/runtime";
 import type { HandshakeLimit } from "./chain-cost.ts";
 import type { HandshakeMemory, UnfinishedHandshake } from "./handshake-memory.ts";
+import { LARGE_PART_BUFFER_BYTES, LARGE_PART_BYTES, type LargeParts, SMALL_PART_BYTES } from "./large-parts.ts";
 import { limitWrites } from "./limit-writes.ts";
 import type { TlsFiles } from "./tls-context.ts";
 import { HANDSHAKE_RECORD, RecordScanner } from "./tls-records.ts";
@@ -23,8 +24,6 @@ const HANDSHAKE_PART_BYTES = (1 << 10) - 1;
 const MAX_HELLO_BYTES = 4 << 10;
 /** The most records in one step after the handshake. A record costs about as much with one byte as with a thousand. */
 const RECORDS_PER_STEP = 16;
-/** With smaller parts, large replies take much more CPU time. */
-const MAX_WRITE_BYTES = 64 << 10;
 /** Smaller output is left to the garbage collector, which costs less than freeing it. */
 const FREED_OUTPUT_BYTES = 4 << 10;
 
@@ -55,7 +54,8 @@ export interface TlsTransportOptions {
   readonly queues: TlsQueues;
   readonly handshakeLimit: HandshakeLimit;
   readonly memory: HandshakeMemory;
-  /** The most output that is encrypted at once, and sent in one event-loop turn. Default 64 KiB. */
+  readonly largeParts: LargeParts;
+  /** The most output that is encrypted at once, and sent in one event-loop turn. By default, `largeParts` decides. */
   readonly maxWriteBytes?: number | undefined;
   /** Creates the TLS socket on this transport. Called when the handshake's turn has come. */
   onStart(): void;
@@ -97,6 +97,9 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
   #isStopped = false;
   /** The writes of split output after which the TLS socket has not yet had its turn to encrypt the next part. */
   #unfinishedWrites = 0;
+  /** The total size of the writes that did not fit into a small part. */
+  #largeOutputBytes = 0;
+  #hasLargeParts = false;
 
   constructor(options: TlsTransportOptions) {
     // The TLS socket closes with this stream, so this must not close by itself while the TLS socket has unread input.
@@ -112,9 +115,10 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     socket.on("close", () => this.destroy());
   }
 
-  /** The memory held by input that waits, and by the copy of the output that the TCP socket has not sent yet. */
+  /** The memory held by input that waits, by the copy of the output that the TCP socket has not sent yet, and for large parts. */
   get heldBytes(): number {
-    return this.#input.heldBytes + this.#options.socket.writableLength;
+    const keptBytes = this.#hasLargeParts ? LARGE_PART_BUFFER_BYTES : 0;
+    return this.#input.heldBytes + this.#options.socket.writableLength + keptBytes;
   }
 
   /**
@@ -125,8 +129,17 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     return this.#unfinishedWrites > 0 && this.#options.socket.writableLength === 0;
   }
 
+  /** It never shrinks, so a write that fits now is not split later. */
   get maxWriteBytes(): number {
-    return this.#options.maxWriteBytes ?? MAX_WRITE_BYTES;
+    return this.#options.maxWriteBytes ?? (this.#hasLargeParts ? LARGE_PART_BYTES : SMALL_PART_BYTES);
+  }
+
+  #partBytesFor(length: number): number {
+    if (length > this.maxWriteBytes && !this.#hasLargeParts && !this.destroyed) {
+      this.#largeOutputBytes += length;
+      this.#hasLargeParts = this.#options.largeParts.tryAcquire(this.#largeOutputBytes);
+    }
+    return this.maxWriteBytes;
   }
 
   /** Accepts a borrowed chunk from the TCP socket, or null at its end. Returns whether the socket may read more. */
@@ -148,7 +161,7 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     this.#options.memory.delete(this);
     const wake = () => this.#input.wake();
     secured.on("resume", wake).on("finish", wake);
-    limitWrites(secured, this.maxWriteBytes);
+    limitWrites(secured, (length) => this.#partBytesFor(length));
   }
 
   evict(): void {
@@ -306,6 +319,7 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
   override _destroy(error: Error | null, callback: Callback): void {
     this.#input.close();
     this.#options.memory.delete(this);
+    if (this.#hasLargeParts) this.#options.largeParts.release();
     this.#options.socket.destroy();
     callback(error);
   }
