@@ -25,6 +25,7 @@ const CONTAINERS = [
   { limitMegabytes: 1024, name: "1 GiB" },
 ];
 const CLIENTS_PER_STEP = 100;
+const CONFIG_BYTES = 100_000;
 const WATCHED_PATHS = 5000;
 const WATCHED_PATH_LENGTH = 100;
 /** A client restores its watches in requests of about 100 kB. */
@@ -60,6 +61,7 @@ const fillTree = ({ deployment, leader, bound }: Measurement) => growTree(deploy
 
 const ROWS: readonly Row[] = [
   { key: "clients", title: "idle TLS clients", bound: 10_000, measure: addIdleClients },
+  { key: "reading", title: "TLS clients that each read 100 kB once", bound: 10_000, measure: addReadingClients },
   { key: "watches", title: "watches on the same 5,000 paths", bound: 3_000_000, measure: addWatches },
   { key: "readers", title: "simultaneous readers of 900 kB that get a reply", bound: 600, measure: readAtOnce },
   { key: "caches", title: "CuratorCaches that load 4 MB each", bound: 200, measure: loadCaches },
@@ -131,6 +133,15 @@ function growClients(
 
 function addIdleClients(measurement: Measurement): Promise<Growth> {
   return growClients(measurement, { step: CLIENTS_PER_STEP, perClient: 1 });
+}
+
+/** An idle client leaves out the buffers that a connection keeps after a large reply. */
+async function addReadingClients(measurement: Measurement): Promise<Growth> {
+  const path = "/config";
+  await createMany(await measurement.deployment.open(), 1, () => path, { data: randomBytes(CONFIG_BYTES) });
+  return growClients(measurement, { step: CLIENTS_PER_STEP, perClient: 1 }, (session) =>
+    read(session, OpCode.getData, path),
+  );
 }
 
 function addWatches(measurement: Measurement): Promise<Growth> {
