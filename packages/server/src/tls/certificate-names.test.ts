@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import { decode } from "./asn1.ts";
 import { certificateNames, subjectName } from "./certificate-names.ts";
+import { readValue } from "./der-reader.ts";
 import { readTestdata } from "./testing/testdata.ts";
 
 // The expected names come from Java 17: `new X500Principal(bytes).getName()`.
@@ -35,12 +35,30 @@ const names: readonly (readonly [der: string, name: string])[] = [
 ];
 
 test("subjects are formatted as in Java, because ACLs contain these names", () => {
-  for (const [der, name] of names) assert.equal(subjectName(decode(Buffer.from(der, "hex"))), name);
+  for (const [der, name] of names) assert.equal(subjectName(readValue(Buffer.from(der, "hex"))), name);
 });
 
 test("a value that is not a string cannot pass for the name with the same bytes", () => {
-  assert.equal(subjectName(decode(Buffer.from("300e310c300a06035504030e03626f62", "hex"))), "CN=#0e03626f62");
+  assert.equal(subjectName(readValue(Buffer.from("300e310c300a06035504030e03626f62", "hex"))), "CN=#0e03626f62");
 });
+
+test("a name in UTF-16 is decoded without changing the certificate", () => {
+  const der = "300f310d300b06035504031e0400620062";
+  const bytes = Buffer.from(der, "hex");
+  assert.deepEqual([subjectName(readValue(bytes)), bytes.toString("hex")], ["CN=bb", der]);
+});
+
+for (const [fault, der] of [
+  ["a value that is longer than its attribute", "300e310c300a06035504031304626f62"],
+  ["an indefinite length", "30103180300a06035504031303626f620000"],
+  ["a type that is not an OID", "300e310c300a04035504031303626f62"],
+  ["an attribute that is not constructed", "300e310c100a06035504031303626f62"],
+  ["an attribute without a value", "3009310730050603550403"],
+] as const) {
+  test(`a name with ${fault} is refused`, () => {
+    assert.throws(() => subjectName(readValue(Buffer.from(der, "hex"))));
+  });
+}
 
 test("the subject and alternative names are extracted from a certificate", () => {
   const { raw } = new X509Certificate(readTestdata("bob.pem"));

@@ -1,10 +1,8 @@
 /**
  * Finds certificate chains that are short, but that OpenSSL takes long to process. OpenSSL decodes and verifies a whole chain
  * in one step, before it learns that no trusted CA has signed it. Without these checks, 16 KiB can take several seconds.
- *
- * The input comes from an attacker, so this module has its own reader, which visits each value at most once. asn1js needs
- * seconds for a very long OID.
  */
+import { hasTag, readValue, Tag, type Value, valuesIn } from "./der-reader.ts";
 
 /** The OIDs of the two kinds of field in explicit curve parameters begin with this (RFC 3279, section 2.3.5). */
 const FIELD_TYPE = Buffer.from("2a8648ce3d01", "hex");
@@ -26,24 +24,11 @@ const MAX_HANDSHAKE_BYTES = 128 << 10;
 /** The total size of the issuer names that OpenSSL copies for relative distribution points, and keeps during the handshake. */
 const MAX_COPIED_NAME_BYTES = 4 << 10;
 
-const Tag = { octets: 0x04, context0: 0x80, context1: 0x81, context3: 0x83 } as const;
-const CONSTRUCTED = 0x20;
-const LONG_TAG = 0x1f;
-const LONG_LENGTH = 0x80;
-
 /** The most that a peer may send during its handshake. OpenSSL needs up to 15 ms for each KiB of a certificate chain. */
 export interface HandshakeLimit {
   readonly bytes: number;
   /** The name of the setting that raises it. */
   readonly setting: string;
-}
-
-/** An ASN.1 value. */
-interface Value {
-  readonly tag: number;
-  readonly content: Buffer;
-  /** The offset after it, in the bytes from which it was read. */
-  readonly end: number;
 }
 
 /** Returns the reason why OpenSSL must not get these DER certificates, or null. */
@@ -98,29 +83,4 @@ function addSizes(certificate: Buffer, total: { nameBytes: number; constraintByt
 /** Whether a distribution point has a `nameRelativeToCRLIssuer` (RFC 5280, section 4.2.1.13). */
 function isRelative(point: Value): boolean {
   return valuesIn(point).some((field) => hasTag(field, Tag.context0) && hasTag(readValue(field.content), Tag.context1));
-}
-
-/** Ignores whether the value is marked as constructed, as OpenSSL does for lists. */
-function hasTag(value: Value | undefined, tag: number): boolean {
-  return value !== undefined && (value.tag & ~CONSTRUCTED) === tag;
-}
-
-function valuesIn({ content }: Value): Value[] {
-  const values: Value[] = [];
-  for (let offset = 0; offset < content.length; offset = (values.at(-1) as Value).end) {
-    values.push(readValue(content, offset));
-  }
-  return values;
-}
-
-/** @throws RangeError if the value is incomplete, or has a form of tag or length that only BER allows here */
-function readValue(bytes: Buffer, offset = 0): Value {
-  const tag = bytes.readUInt8(offset);
-  const first = bytes.readUInt8(offset + 1);
-  if ((tag & LONG_TAG) === LONG_TAG || first === LONG_LENGTH) throw new RangeError("a value is not in DER format");
-  const lengthBytes = first < LONG_LENGTH ? 0 : first - LONG_LENGTH;
-  const start = offset + 2 + lengthBytes;
-  const end = start + (lengthBytes === 0 ? first : bytes.readUIntBE(offset + 2, lengthBytes));
-  if (end > bytes.length) throw new RangeError("a value is incomplete");
-  return { tag, content: bytes.subarray(start, end), end };
 }
