@@ -144,7 +144,7 @@ export class TlsAcceptor {
     const server = javaScriptRuntime.isNode ? Object.create(this.#server) : this.#createServer(nowMs);
     injectConnection(server, { transport, filter }, (secured, error) => {
       // After the handshake, Node.js reports a corrupt record but leaves the socket open.
-      secured.on("error", () => secured.destroy());
+      secured.on("error", destroySocket);
       const isTlsError = error?.code?.startsWith("ERR_SSL_") ?? false;
       if (socket.destroyed && !isTlsError) return void secured.destroy();
       Object.defineProperties(secured, endpoints);
@@ -177,6 +177,11 @@ export class TlsAcceptor {
   }
 }
 
+/** Not a closure, which would keep the objects of the handshake alive. */
+function destroySocket(this: TLSSocket): void {
+  this.destroy();
+}
+
 /** The addresses of a TCP socket, for its TLS socket, which cannot see them through the transport. */
 function endpointsOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): PropertyDescriptorMap {
   return {
@@ -197,6 +202,8 @@ function injectConnection(
   callback: (secured: TLSSocket, error: NodeJS.ErrnoException | null) => void,
 ): void {
   server.emit = (event: string, ...args: unknown[]): boolean => {
+    // The TLS socket keeps its server, and through this function the objects of the handshake. Node.js emits no later outcome.
+    if (event === "secureConnection" && javaScriptRuntime.isNode) server.emit = EventEmitter.prototype.emit;
     if (event === "secureConnection") callback(args[0] as TLSSocket, null);
     else if (event === "tlsClientError") callback(args[1] as TLSSocket, args[0] as Error);
     else if (event === "keylog") filter?.readKeyLog(args[0] as Buffer, args[1] as TLSSocket);

@@ -48,15 +48,8 @@ export function handshakeLimitOf({ settings, prefix }: TlsFiles): HandshakeLimit
   return { bytes: settings.maxHandshakeBytes, setting: `${prefix}maxHandshakeBytes` };
 }
 
-export interface TlsTransportOptions {
-  /** A TCP socket that allows half-open connections. The transport takes over its input. */
-  readonly socket: Socket;
-  readonly queues: TlsQueues;
-  readonly handshakeLimit: HandshakeLimit;
-  readonly memory: HandshakeMemory;
-  readonly largeParts: LargeParts;
-  /** The most output that is encrypted at once, and sent in one event-loop turn. By default, `largeParts` decides. */
-  readonly maxWriteBytes?: number | undefined;
+/** What the transport calls during the handshake. */
+interface HandshakeHooks {
   /** Creates the TLS socket on this transport. Called when the handshake's turn has come. */
   onStart(): void;
   /** Called when the unfinished handshake begins to wait for this server, or for the peer. */
@@ -65,6 +58,17 @@ export interface TlsTransportOptions {
   problemOf(part: Uint8Array): string | null;
   /** Whether the peer's certificate chain is complete, so that OpenSSL has decoded it. */
   hasChain(): boolean;
+}
+
+export interface TlsTransportOptions extends HandshakeHooks {
+  /** A TCP socket that allows half-open connections. The transport takes over its input. */
+  readonly socket: Socket;
+  readonly queues: TlsQueues;
+  readonly handshakeLimit: HandshakeLimit;
+  readonly memory: HandshakeMemory;
+  readonly largeParts: LargeParts;
+  /** The most output that is encrypted at once, and sent in one event-loop turn. By default, `largeParts` decides. */
+  readonly maxWriteBytes?: number | undefined;
 }
 
 /**
@@ -78,7 +82,9 @@ export interface TlsTransportOptions {
  */
 export class TlsTransport extends Duplex implements InputReader, UnfinishedHandshake {
   readonly address: string;
-  readonly #options: TlsTransportOptions;
+  readonly #options: Omit<TlsTransportOptions, keyof HandshakeHooks>;
+  /** Null after the handshake, because the hooks keep all of its objects alive. */
+  #hooks: HandshakeHooks | null;
   readonly #input: PacedInput;
   readonly #records = new RecordScanner();
   readonly #restartSocket: Socket["_read"];
@@ -104,8 +110,9 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
   constructor(options: TlsTransportOptions) {
     // The TLS socket closes with this stream, so this must not close by itself while the TLS socket has unread input.
     super({ allowHalfOpen: true, autoDestroy: false });
-    const { socket } = options;
-    this.#options = options;
+    const { socket, queues, handshakeLimit, memory, largeParts, maxWriteBytes } = options;
+    this.#options = { socket, queues, handshakeLimit, memory, largeParts, maxWriteBytes };
+    this.#hooks = options;
     this.address = clientKeyOf(socket.remoteAddress ?? "");
     this.#input = new PacedInput(this.address, this);
     // The socket's own buffer is bypassed, because it would keep each of a client's one-byte segments as an object.
@@ -158,6 +165,7 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
   /** Call this when the handshake is complete. */
   onSecure(secured: Socket): void {
     this.#secured = secured;
+    this.#hooks = null;
     this.#options.memory.delete(this);
     const wake = () => this.#input.wake();
     secured.on("resume", wake).on("finish", wake);
@@ -191,7 +199,7 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
   }
 
   readPart(bytes: Uint8Array): number {
-    return this.#secured === null ? this.#readHandshake(bytes) : this.#readRecords(bytes);
+    return this.#hooks === null ? this.#readRecords(bytes) : this.#readHandshake(bytes, this.#hooks);
   }
 
   /**
@@ -203,9 +211,9 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
    *   parts are therefore counted from the end, which keeps the end of the chain together with the last messages,
    *   unless much data follows them.
    */
-  #readHandshake(bytes: Uint8Array): number {
+  #readHandshake(bytes: Uint8Array, { onStart, problemOf, hasChain }: HandshakeHooks): number {
     const earlierBytes = this.#handshakeBytes;
-    const { handshakeLimit, onStart, problemOf, hasChain } = this.#options;
+    const { handshakeLimit } = this.#options;
     if (earlierBytes >= handshakeLimit.bytes) return this.#refuse(tooLarge(handshakeLimit));
     if (earlierBytes === 0) onStart();
     const length = bytes.length % HANDSHAKE_PART_BYTES || HANDSHAKE_PART_BYTES;
@@ -232,7 +240,7 @@ export class TlsTransport extends Duplex implements InputReader, UnfinishedHands
     const state = this.#input.heldBytes > 0 ? "queued" : this.#hasAnswered ? "answered" : "unanswered";
     if (state === this.#state) return;
     this.#state = state;
-    this.#options.onState?.(state);
+    this.#hooks?.onState?.(state);
   }
 
   #reportDecoded(): void {
