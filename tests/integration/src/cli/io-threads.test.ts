@@ -120,8 +120,8 @@ test("connection and handshake limits apply to all I/O threads together", option
   assert.equal(serving?.listener.size, 4);
   assert.equal(stats.handshakesFailed, 0);
   await Promise.all(Array.from({ length: 12 }, () => socketTo(t, securePort)));
-  await until(t, () => stats.handshakesFailed >= 8);
-  assert.ok(Number(serving?.listener.pendingHandshakes) <= 4);
+  await until(t, () => stats.handshakesFailed >= 9);
+  assert.equal(serving?.listener.pendingHandshakes, 3);
 });
 
 test("clients that do not read are disconnected at the memory budget, and others are served", options, async (t) => {
