@@ -179,6 +179,23 @@ test("an observer drains, and so does a follower beside Apache members", async (
   }
 });
 
+test("an observer drains after the voters have drained and restarted", async () => {
+  const { ensemble, crowd, leader, first, second } = await start({ observers: 1 });
+  const observer = ensemble.member(4);
+  for (const voter of [leader, first, second]) {
+    await crowd.add(voter, MANY);
+    await terminate(ensemble, voter)();
+    await voter.start();
+    await ensemble.waitUntilServing();
+    await ensemble.run(1000);
+  }
+  await crowd.add(observer, MANY);
+  crowd.disconnections.length = 0;
+  await terminate(ensemble, observer)();
+  assert.equal(peakRate(crowd), 100);
+  await ensemble.end();
+});
+
 for (const { description, change } of [
   { description: "stops", change: (_: Ensemble, leader: Member) => leader.stop(TRANSFER) },
   {
