@@ -17,8 +17,8 @@ import {
   text,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NodeMemoryGauge } from "@vivarium/core/runtime";
 import { LeaderLatch, Mutex, Queue } from "@vivarium/recipes";
+import { NodeMemoryGauge } from "@vivarium/server/internal/memory";
 import { TestServer, type TestServerOptions } from "@vivarium/testkit";
 import { serverTest } from "@vivarium/testkit/node-test";
 

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import process from "node:process";
 import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
-import { writeLimitBytesOf } from "@vivarium/server/internal/requests";
+import { writeLimitBytesOf } from "@vivarium/server/internal/memory";
 import type { ServerStatus } from "@vivarium/server/internal/service";
 import type { Histogram, Registry } from "prom-client";
 import { labeledGauge, type MetricFamily } from "./metric-family.ts";

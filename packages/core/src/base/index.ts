@@ -18,18 +18,6 @@ export {
   type MemoryConsumer,
   type MemoryKind,
 } from "./memory-budget.ts";
-export {
-  borrowableBytes,
-  bufferLimitAt,
-  hasLostLentMemory,
-  limitInBytes,
-  limitsBorrowing,
-  type MemorySplit,
-  retainableBytes,
-  slackOf,
-  splitMemory,
-  unusedByTree,
-} from "./memory-split.ts";
 export { editDistance, nearestName } from "./nearest-name.ts";
 export { markFreed, poisonFreedMemory } from "./poison.ts";
 export { RoundRobinQueue } from "./round-robin-queue.ts";

@@ -10,9 +10,9 @@ export {
   MemoryBudget,
   redactUrl,
   redactUrlsIn,
-  splitMemory,
 } from "../base/index.ts";
 export { yieldToEventLoop } from "./accept-priority.ts";
+export { cgroupAvailableBytes, cgroupMemoryBytes, readKernelFile } from "./cgroup.ts";
 export type { Clock, Timer, TimerOptions } from "./clock.ts";
 export { COMMAND_EXCEPTION_MESSAGE, commandExceptions } from "./confined-command.ts";
 export {
@@ -60,7 +60,6 @@ export { type JavaScriptRuntime, javaScriptRuntime } from "./javascript-runtime.
 export { KillableClock } from "./killable-clock.ts";
 export * from "./log/index.ts";
 export { type DiskOperation, MemoryDisk, type MemoryDiskOptions } from "./memory-disk.ts";
-export { availableMemoryBytes, type MemoryGauge, NodeMemoryGauge, unlimitedMemory } from "./memory-gauge.ts";
 export { MemoryNetwork, type MemoryNetworkOptions } from "./memory-network.ts";
 export { NameLookup, nameLookup, sharedLookup } from "./name-lookup.ts";
 export {

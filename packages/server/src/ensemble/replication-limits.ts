@@ -1,5 +1,5 @@
-import { limitInBytes } from "@vivarium/core/base";
 import type { ServerConfig } from "../config/index.ts";
+import { limitInBytes } from "../memory/index.ts";
 import { MAX_CATCH_UP_BYTES } from "../zab/index.ts";
 
 /** The upper bound of `backlogBytes`: half of the hard limit on the send queue of a connection between servers. */

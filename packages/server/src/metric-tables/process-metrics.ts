@@ -1,9 +1,9 @@
 import { readdirSync } from "node:fs";
 import process from "node:process";
-import { limitInBytes, MEMORY_KINDS, splitMemory } from "@vivarium/core/base";
+import { MEMORY_KINDS } from "@vivarium/core/base";
 import { Role } from "@vivarium/core/protocol";
 import { maxOpenFiles } from "@vivarium/core/runtime";
-import { writeLimitBytesOf } from "../requests/index.ts";
+import { limitInBytes, splitMemory, writeLimitBytesOf } from "../memory/index.ts";
 import { clientCapacityOf } from "../service/index.ts";
 import { counter, distribution, gauge, labeledBy, type MetricDefinition, type MetricSource } from "./metric.ts";
 

@@ -6,7 +6,6 @@ export { Committer, type CommitterHost, type Requester } from "./committer.ts";
 export { LIGHT_WRITE_BYTES, writeLimits } from "./heavy-writes.ts";
 export { LeaderPath, type Replication } from "./leader-path.ts";
 export { LocalSessionPath } from "./local-session-path.ts";
-export { writeLimitBytesOf } from "./memory-limit.ts";
 export { PipelineMeter } from "./pipeline-meter.ts";
 export { ReadOnlyPath } from "./read-only-path.ts";
 export { RequestDispatcher } from "./request-dispatcher.ts";

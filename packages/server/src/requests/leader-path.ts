@@ -1,9 +1,11 @@
 import type { MemoryBudget } from "@vivarium/core/base";
 import { ErrorCode, OpCode, sessionHex, type Txn, type Zxid } from "@vivarium/core/protocol";
-import type { Clock, LogThrottle, MemoryGauge } from "@vivarium/core/runtime";
+import type { Clock, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection, PendingRequest } from "../connections/index.ts";
 import type { Extensions } from "../extensions/index.ts";
+import type { MemoryGauge } from "../memory/index.ts";
+import { MemoryLimit } from "../memory/index.ts";
 import { SampledTimer, type ServerStats } from "../metrics/index.ts";
 import type { SessionTracker } from "../sessions/index.ts";
 import {
@@ -14,7 +16,6 @@ import {
   type Prepared,
   type WriteRequest,
 } from "../tree/index.ts";
-import { MemoryLimit } from "./memory-limit.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "./write-path.ts";
 
 /** The fraction of the Node.js heap that distinct ACLs and quotas may take. */

@@ -2,10 +2,11 @@
  * The memory that clients hold for as long as they are connected, and the limits on it. Requests and unsent replies are
  * left out, because they come and go.
  */
-import { borrowableBytes, type ClientLimit, splitMemory } from "@vivarium/core/base";
-import type { MemoryGauge } from "@vivarium/core/runtime";
+import type { ClientLimit } from "@vivarium/core/base";
 import type { ServerConfig } from "../config/index.ts";
 import { CONNECTION_BYTES, TLS_BYTES, WATCH_HEAP_SHARE } from "../connections/index.ts";
+import type { MemoryGauge } from "../memory/index.ts";
+import { borrowableBytes, splitMemory } from "../memory/index.ts";
 import { heapOfPath, SHARED_WATCH_BYTES } from "../tree/index.ts";
 import type { ServerInService } from "./server-in-service.ts";
 

@@ -10,8 +10,8 @@ import {
 } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { type ClientConnection, ClientListener } from "../connections/index.ts";
+import { MemoryMonitor } from "../memory/index.ts";
 import type { ServerStats } from "../metrics/index.ts";
-import { MemoryMonitor } from "./memory-monitor.ts";
 import type { ServerEnvironment } from "./server-environment.ts";
 import type { ServerStatus } from "./server-status.ts";
 

@@ -4,17 +4,16 @@ import {
   type Clock,
   type Disk,
   type Handshakes,
-  type MemoryGauge,
   type Network,
   NodeClock,
   NodeDisk,
-  NodeMemoryGauge,
   NodeNetwork,
   NodeRandom,
   obstacleToReplacing,
   plainHandshakes,
   type Random,
 } from "@vivarium/core/runtime";
+import { type MemoryGauge, NodeMemoryGauge } from "../memory/index.ts";
 import type { TrafficMonitor } from "../requests/index.ts";
 import type { DamagedDataError } from "../storage/index.ts";
 import type { DataTree } from "../tree/index.ts";

@@ -6,8 +6,9 @@
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { readTxn, type Zxid, zxidHex } from "@vivarium/core/protocol";
-import { createLogger, SeededRandom, unlimitedMemory } from "@vivarium/core/runtime";
+import { createLogger, SeededRandom } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
+import { unlimitedMemory } from "@vivarium/server/internal/memory";
 import { ServerStats } from "@vivarium/server/internal/metrics";
 import { createEnvironment, Database } from "@vivarium/server/internal/service";
 import {

@@ -5,9 +5,9 @@ import {
   createLogger,
   HANDSHAKE_EXCEPTION_MESSAGE,
   type LogRecord,
-  unlimitedMemory,
 } from "@vivarium/core/runtime";
 import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
+import { unlimitedMemory } from "@vivarium/server/internal/memory";
 import type { ServerStats } from "@vivarium/server/internal/metrics";
 import type { RunningServer, ServerEvent } from "@vivarium/server/internal/service";
 import { loadConfig, loadEnsembleModule, type QuorumPeer, startServer } from "@vivarium/server/internal/startup";

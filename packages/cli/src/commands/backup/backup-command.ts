@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { TlsOptions } from "@vivarium/client";
-import { availableMemoryBytes, FileMode, LOCK_FILE } from "@vivarium/core/runtime";
+import { FileMode, LOCK_FILE } from "@vivarium/core/runtime";
 import {
   applyRetention,
   BackupError,
@@ -22,6 +22,7 @@ import {
   takeBackup,
 } from "@vivarium/server/internal/backup";
 import { retention, type ServerConfig } from "@vivarium/server/internal/config";
+import { availableMemoryBytes } from "@vivarium/server/internal/memory";
 import { StorageError } from "@vivarium/server/internal/storage";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";

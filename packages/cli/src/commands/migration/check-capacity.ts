@@ -1,8 +1,8 @@
 /** Compares the connections and watches of the running server with what Vivarium could hold in its place. */
 import { fourLetterWord, type ServerView } from "@vivarium/client";
 import type { ClientLimit } from "@vivarium/core/base";
-import { NodeMemoryGauge } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
+import { NodeMemoryGauge } from "@vivarium/server/internal/memory";
 import { estimateClientMemory, type PlannedServer } from "@vivarium/server/internal/service";
 import { LIMIT_TEXTS } from "../doctor/failover-capacity.ts";
 import { bytesText, plural } from "../doctor/finding.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBudget } from "@vivarium/core/base";
-import { unlimitedMemory, VirtualClock } from "@vivarium/core/runtime";
+import { VirtualClock } from "@vivarium/core/runtime";
+import { unlimitedMemory } from "./memory-gauge.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 
 const QUIET = { log: { warn() {} }, treeBytes: () => 0 };

@@ -1,10 +1,12 @@
-import { type MemoryBudget, splitMemory, unusedByTree } from "@vivarium/core/base";
-import type { LogThrottle, MemoryGauge } from "@vivarium/core/runtime";
+import type { MemoryBudget } from "@vivarium/core/base";
+import type { LogThrottle } from "@vivarium/core/runtime";
 import { type DataTree, ZNODE_BYTES } from "../tree/index.ts";
+import type { MemoryGauge } from "./memory-gauge.ts";
+import { type MemorySettings, splitMemory, unusedByTree } from "./memory-split.ts";
 
 export interface MemoryLimitOptions {
   gauge: MemoryGauge;
-  settings: Parameters<typeof splitMemory>[0];
+  settings: MemorySettings;
   budget: Pick<MemoryBudget, "usedBytes">;
   tree: Pick<DataTree, "sizeBytes" | "peakSizeBytes" | "memoryBytes">;
   log: Pick<LogThrottle, "warn">;

@@ -1,6 +1,5 @@
 import { freemem, totalmem } from "node:os";
-import { cgroupAvailableBytes, cgroupMemoryBytes, readKernelFile } from "./cgroup.ts";
-import { javaScriptRuntime } from "./javascript-runtime.ts";
+import { cgroupAvailableBytes, cgroupMemoryBytes, javaScriptRuntime, readKernelFile } from "@vivarium/core/runtime";
 
 /** Reports this process's memory usage and limits. */
 export interface MemoryGauge {
