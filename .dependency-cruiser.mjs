@@ -38,8 +38,8 @@ const layers = {
     backup: ["tree", "storage"],
     "data-files": ["tree", "storage"],
     "quorum-transport": ["storage", "zab"],
-    sessions: ["scheduler"],
-    connections: ["tree", "scheduler", "metrics", "extensions", "auth", "sessions"],
+    sessions: ["scheduler", "memory"],
+    connections: ["tree", "scheduler", "metrics", "memory", "extensions", "auth", "sessions"],
     requests: ["config", "tree", "scheduler", "metrics", "memory", "extensions", "auth", "sessions", "connections"],
     service: [
       "config",

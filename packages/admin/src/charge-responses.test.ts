@@ -4,7 +4,7 @@ import { createServer, IncomingMessage, ServerResponse } from "node:http";
 import { type AddressInfo, connect, Socket } from "node:net";
 import { test } from "node:test";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
-import { MemoryBudget } from "@vivarium/core/runtime";
+import { MemoryBudget } from "@vivarium/server/internal/memory";
 import { Hono } from "hono";
 import { chargeResponses } from "./charge-responses.ts";
 import { startAdminFixture } from "./testing/admin-fixture.ts";

@@ -1,5 +1,6 @@
 import type { HttpBindings } from "@hono/node-server";
-import { clientKeyOf, type MemoryBudget } from "@vivarium/core/runtime";
+import { clientKeyOf } from "@vivarium/core/runtime";
+import type { MemoryBudget } from "@vivarium/server/internal/memory";
 import type { MiddlewareHandler } from "hono";
 
 /** Estimated memory of one request, with headers of the largest size that Node.js accepts. */

@@ -1,7 +1,7 @@
 // One client address must not be able to exhaust any of the gateway's pools.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { MemoryBudget } from "@vivarium/core/runtime";
+import { MemoryBudget } from "@vivarium/server/internal/memory";
 import { TestServer } from "@vivarium/testkit";
 import { Account } from "./accounts.ts";
 import { FeedPool } from "./events/feeds.ts";

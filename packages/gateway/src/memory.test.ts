@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
 import { CreateMode } from "@vivarium/client";
-import { MemoryBudget } from "@vivarium/core/runtime";
+import { MemoryBudget } from "@vivarium/server/internal/memory";
 import { TestServer } from "@vivarium/testkit";
 import { type FeedLimits, FeedPool, Feeds } from "./events/feeds.ts";
 import { SignIns } from "./sign-ins.ts";

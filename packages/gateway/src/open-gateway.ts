@@ -2,14 +2,8 @@ import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import type { ClientOptions } from "@vivarium/client";
-import {
-  type Logger,
-  LogThrottle,
-  listenForHttp,
-  MemoryBudget,
-  NodeClock,
-  type Security,
-} from "@vivarium/core/runtime";
+import { type Logger, LogThrottle, listenForHttp, NodeClock, type Security } from "@vivarium/core/runtime";
+import { MemoryBudget } from "@vivarium/server/internal/memory";
 import { Accounts, type InProcessServer } from "./accounts.ts";
 import { AdminServer, type RunAdminCommand } from "./admin-server.ts";
 import type { ConsoleOptions } from "./console.ts";

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { FairPool, type MemoryAccount, type MemoryBudget } from "@vivarium/core/runtime";
+import { FairPool, type MemoryAccount, type MemoryAccounts } from "@vivarium/core/runtime";
 import { parse, serialize } from "hono/utils/cookie";
 import { Problem } from "./problem.ts";
 
@@ -28,7 +28,7 @@ export class SignIns {
   readonly #limit: number;
   readonly #pool = new FairPool<SignIn>();
   readonly #now: () => number;
-  readonly #budget: MemoryBudget;
+  readonly #budget: MemoryAccounts;
   /** The sign-ins, keyed by the secret in their cookie. */
   readonly #signInsBySecret = new Map<string, SignIn>();
   /**
@@ -37,7 +37,7 @@ export class SignIns {
    */
   #cookie = "vivarium";
 
-  constructor(limit: number, now: () => number, budget: MemoryBudget) {
+  constructor(limit: number, now: () => number, budget: MemoryAccounts) {
     this.#limit = limit;
     this.#budget = budget;
     this.#now = now;

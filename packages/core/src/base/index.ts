@@ -14,10 +14,10 @@ export { InvariantError, invariant, isProgrammingError, unreachable } from "./in
 export {
   MEMORY_KINDS,
   type MemoryAccount,
-  MemoryBudget,
+  type MemoryAccounts,
   type MemoryConsumer,
   type MemoryKind,
-} from "./memory-budget.ts";
+} from "./memory-account.ts";
 export { editDistance, nearestName } from "./nearest-name.ts";
 export { markFreed, poisonFreedMemory } from "./poison.ts";
 export { RoundRobinQueue } from "./round-robin-queue.ts";

@@ -10,7 +10,7 @@
  */
 import { type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { invariant, type MemoryAccount, type MemoryBudget, type MemoryKind } from "../base/index.ts";
+import { invariant, type MemoryAccount, type MemoryAccounts, type MemoryKind } from "../base/index.ts";
 import { clientKeyOf } from "./http-client-key.ts";
 import type { InputQueue } from "./input-queue.ts";
 import type { LogThrottle } from "./log/index.ts";
@@ -33,7 +33,7 @@ const BODY_LIMITS = { pauseBytes: 16 << 10, maxBytes: 24 << 10 };
 const WAITING_REQUEST_BYTES = 64 << 10;
 
 export interface HttpInputOptions {
-  readonly budget: MemoryBudget;
+  readonly budget: MemoryAccounts;
   readonly memoryKind: MemoryKind;
   readonly log: LogThrottle;
   /** The port's queue, in which each chunk waits for the parser. */

@@ -7,7 +7,7 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from "n
 import type { AddressInfo, Socket } from "node:net";
 import { hostname } from "node:os";
 import type { Duplex } from "node:stream";
-import type { MemoryBudget, MemoryKind } from "../base/index.ts";
+import type { MemoryAccounts, MemoryKind } from "../base/index.ts";
 import { acceptPriority } from "./accept-priority.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
 import { clientKeyOf } from "./http-client-key.ts";
@@ -57,7 +57,7 @@ export interface HttpListenOptions
    */
   readonly allowsHalfClose?: boolean | undefined;
   /** Waiting requests and unread input are charged to this budget, as `memoryKind`. */
-  readonly budget: MemoryBudget;
+  readonly budget: MemoryAccounts;
   readonly memoryKind: MemoryKind;
   readonly logger: Logger;
 }

@@ -7,7 +7,7 @@ export {
   escapeControls,
   escapeControlsInLines,
   type MemoryAccount,
-  MemoryBudget,
+  type MemoryAccounts,
   redactUrl,
   redactUrlsIn,
 } from "../base/index.ts";

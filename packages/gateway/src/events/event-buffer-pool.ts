@@ -1,4 +1,4 @@
-import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
+import type { MemoryAccount, MemoryAccounts } from "@vivarium/core/runtime";
 import type { EventBuffer } from "./event-buffer.ts";
 
 /**
@@ -18,13 +18,13 @@ const TRIMMED_SHARE = 3 / 4;
  */
 export class EventBufferPool {
   readonly #maxBytes: number;
-  readonly #budget: MemoryBudget;
+  readonly #budget: MemoryAccounts;
   readonly #account: MemoryAccount;
   /** The size that is counted for each buffer. */
   readonly #sizeByBuffer = new Map<EventBuffer, number>();
   #sizeBytes = 0;
 
-  constructor(maxBytes: number, budget: MemoryBudget) {
+  constructor(maxBytes: number, budget: MemoryAccounts) {
     this.#maxBytes = maxBytes;
     this.#budget = budget;
     this.#account = budget.open({ kind: "gateway" });

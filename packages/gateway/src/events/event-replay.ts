@@ -1,6 +1,6 @@
 import { RequestError, type ZooKeeper } from "@vivarium/client";
 import { Fifo } from "@vivarium/core/base";
-import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
+import type { MemoryAccount, MemoryAccounts } from "@vivarium/core/runtime";
 import { type Entry, type EventId, endOfTransaction, eventBytes, isAfter, lastCompleteZxid } from "./event-buffer.ts";
 import { bytesOfPending, MAX_PENDING, nodeStateOf, type Pending } from "./feed.ts";
 import type { NodeEvent } from "./node-event.ts";
@@ -15,7 +15,7 @@ export interface EventReplayOptions {
   readonly since: EventId;
   /** The client that the watch replay is charged to. */
   readonly owner: string;
-  readonly budget: MemoryBudget;
+  readonly budget: MemoryAccounts;
 }
 
 /**

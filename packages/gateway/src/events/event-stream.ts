@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { MemoryBudget } from "@vivarium/core/runtime";
+import type { MemoryAccounts } from "@vivarium/core/runtime";
 import type { Reply } from "../reply.ts";
 import { type EventId, eventBytes } from "./event-buffer.ts";
 import type { EventReader } from "./event-reader.ts";
@@ -12,7 +12,7 @@ const HEADERS = { "content-type": "text/event-stream", "x-accel-buffering": "no"
 
 /** The budget and client that a stream's unsent events are charged to. */
 interface ChargeTarget {
-  readonly budget: MemoryBudget;
+  readonly budget: MemoryAccounts;
   readonly client: string;
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { MemoryBudget } from "@vivarium/core/runtime";
+import { MemoryBudget } from "@vivarium/server/internal/memory";
 import { needsLinux, stepsPerAccept } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { nodeStateOf } from "./feed.ts";

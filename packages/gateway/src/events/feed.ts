@@ -1,5 +1,5 @@
 import { NoAuthError, NoNodeError, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import { type MemoryAccount, type MemoryBudget, type Timer, yieldToEventLoop } from "@vivarium/core/runtime";
+import { type MemoryAccount, type MemoryAccounts, type Timer, yieldToEventLoop } from "@vivarium/core/runtime";
 import { dataJson, statJson } from "../node-json.ts";
 import { EventBuffer } from "./event-buffer.ts";
 import type { EventBufferPool } from "./event-buffer-pool.ts";
@@ -29,7 +29,7 @@ export interface FeedOptions {
   readonly recursive: boolean;
   /** The client that the feed is charged to. */
   readonly owner: string;
-  readonly budget: MemoryBudget;
+  readonly budget: MemoryAccounts;
   readonly eventBuffers: EventBufferPool;
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBudget } from "@vivarium/core/runtime";
+import { MemoryBudget } from "@vivarium/server/internal/memory";
 import { TestServer } from "@vivarium/testkit";
 import { FeedPool, Feeds } from "./feeds.ts";
 

@@ -1,5 +1,5 @@
 import type { ZooKeeper } from "@vivarium/client";
-import { FairPool, type MemoryBudget, type Timer } from "@vivarium/core/runtime";
+import { FairPool, type MemoryAccounts, type Timer } from "@vivarium/core/runtime";
 import { Problem } from "../problem.ts";
 import { EventBufferPool } from "./event-buffer-pool.ts";
 import { Feed } from "./feed.ts";
@@ -26,12 +26,12 @@ export interface Subscriber {
 export interface FeedLimits {
   readonly maxStreams: number;
   readonly maxEventBufferBytes: number;
-  readonly budget: MemoryBudget;
+  readonly budget: MemoryAccounts;
 }
 
 /** The limits and state shared by the feeds of all sessions of a gateway. */
 export class FeedPool {
-  readonly budget: MemoryBudget;
+  readonly budget: MemoryAccounts;
   readonly eventBuffers: EventBufferPool;
   /** Feeds without readers, oldest first, each with the function that ends it. */
   readonly lingering = new Map<FeedEntry, () => void>();
@@ -80,7 +80,7 @@ export class Feeds {
     this.#pool = pool;
   }
 
-  get budget(): MemoryBudget {
+  get budget(): MemoryAccounts {
     return this.#pool.budget;
   }
 

@@ -1,4 +1,4 @@
-import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
+import type { MemoryAccount, MemoryAccounts } from "@vivarium/core/runtime";
 
 /** The buffers of one HTTP request and its response. */
 export interface BufferLease {
@@ -28,11 +28,11 @@ const SMALL_BYTES = 16 << 10;
  * is the one allocating, the allocation fails.
  */
 export class HttpBufferPool {
-  readonly #budget: MemoryBudget;
+  readonly #budget: MemoryAccounts;
   readonly #clients = new Map<string, Client>();
   #freeBytes: number;
 
-  constructor(limitBytes: number, budget: MemoryBudget) {
+  constructor(limitBytes: number, budget: MemoryAccounts) {
     this.#freeBytes = limitBytes;
     this.#budget = budget;
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
-import { MemoryBudget } from "@vivarium/core/runtime";
+import { MemoryBudget } from "@vivarium/server/internal/memory";
 import { type GatewayFixture, startGateway } from "../testing/gateway-fixture.ts";
 
 function sendRaw({ gateway }: GatewayFixture, text: string): Socket {

@@ -1,8 +1,9 @@
 // Connections share a pool of output buffers. A buffer is reused only after its socket has finished with it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBudget, VirtualClock } from "@vivarium/core/runtime";
+import { VirtualClock } from "@vivarium/core/runtime";
 import { FakeConnection } from "@vivarium/test-support";
+import { MemoryBudget } from "../memory/index.ts";
 import { ServerStats } from "../metrics/server-stats.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 import { UnsentOutput } from "./unsent-output.ts";

@@ -7,12 +7,12 @@ import {
   DEFAULT_HANDSHAKE_LIMITS,
   HandshakeStage,
   LogThrottle,
-  MemoryBudget,
   type Network,
   plainHandshake,
   VirtualClock,
 } from "@vivarium/core/runtime";
 import { FakeConnection } from "@vivarium/test-support";
+import { MemoryBudget } from "../memory/index.ts";
 import { ServerStats } from "../metrics/server-stats.ts";
 import { ClientConnection } from "./client-connection.ts";
 import { ClientListener, type ClientService } from "./client-listener.ts";

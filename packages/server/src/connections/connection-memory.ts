@@ -1,6 +1,7 @@
-import type { MemoryAccount, MemoryBudget, MemoryConsumer } from "@vivarium/core/base";
+import type { MemoryAccount, MemoryConsumer } from "@vivarium/core/base";
 import type { Id } from "@vivarium/core/protocol";
 import { type Clock, type Connection, clientKeyOf } from "@vivarium/core/runtime";
+import type { MemoryBudget } from "../memory/index.ts";
 import type { ConnectionStats } from "../metrics/index.ts";
 import type { Watcher } from "../tree/index.ts";
 import type { ReceiveBuffer } from "./receive-buffer.ts";

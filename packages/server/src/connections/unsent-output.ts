@@ -1,4 +1,4 @@
-import type { MemoryBudget } from "@vivarium/core/base";
+import type { MemoryBudget } from "../memory/index.ts";
 
 /** Output up to this size is small: its connection does not count here, and a read with such a reply never waits. */
 export const SMALL_OUTPUT_BYTES = 64 << 10;

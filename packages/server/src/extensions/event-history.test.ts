@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBudget } from "@vivarium/core/base";
 import { type ACL, EventType, Perms } from "@vivarium/core/protocol";
 import * as fc from "fast-check";
+import { MemoryBudget } from "../memory/index.ts";
 import { AclTable, OPEN_ACL_ID } from "../tree/index.ts";
 import { EventHistory } from "./event-history.ts";
 

@@ -1,4 +1,4 @@
-import { invariant, type MemoryAccount, type MemoryBudget } from "@vivarium/core/base";
+import { invariant, type MemoryAccount, type MemoryAccounts } from "@vivarium/core/base";
 import { asciiWrite, utf8Length, utf8Read, utf8Write } from "@vivarium/core/jute";
 import { type ACL, EventType, type Zxid } from "@vivarium/core/protocol";
 import { type AclTable, type ChangeRecorder, type ExactnessListener, heapOfAcl, OPEN_ACL_ID } from "../tree/index.ts";
@@ -57,7 +57,7 @@ export interface EventHistoryOptions {
   readonly acls: AclTable;
   /** The `watchHistoryBytes` setting. */
   readonly limitBytes: number;
-  readonly budget: MemoryBudget;
+  readonly budget: MemoryAccounts;
 }
 
 /**

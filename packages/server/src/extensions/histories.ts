@@ -1,4 +1,4 @@
-import type { MemoryBudget } from "@vivarium/core/base";
+import type { MemoryAccounts } from "@vivarium/core/base";
 import type { ServerConfig } from "../config/index.ts";
 import type { DataTree } from "../tree/index.ts";
 import { EventHistory } from "./event-history.ts";
@@ -6,7 +6,7 @@ import { OutcomeHistory } from "./outcome-history.ts";
 
 export interface HistoryOptions {
   readonly config: ServerConfig;
-  readonly budget: MemoryBudget;
+  readonly budget: MemoryAccounts;
   readonly stats: { writeHistoryRetentionMs: number };
 }
 

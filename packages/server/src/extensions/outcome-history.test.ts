@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBudget } from "@vivarium/core/base";
 import { decode, ustring, vector, Writer } from "@vivarium/core/jute";
 import {
   digestFromBigInt,
@@ -14,6 +13,7 @@ import {
   WriteOutcome,
 } from "@vivarium/core/protocol";
 import * as fc from "fast-check";
+import { MemoryBudget } from "../memory/index.ts";
 import { DataTree } from "../tree/index.ts";
 import { OutcomeHistory } from "./outcome-history.ts";
 

@@ -1,4 +1,4 @@
-import type { MemoryAccount, MemoryBudget } from "@vivarium/core/base";
+import type { MemoryAccount, MemoryAccounts } from "@vivarium/core/base";
 import { copyBytes, Writer } from "@vivarium/core/jute";
 import {
   makeZxid,
@@ -61,7 +61,7 @@ export interface OutcomeHistoryOptions {
   readonly tree: DataTree;
   /** The setting `writeHistoryBytes`. */
   readonly limitBytes: number;
-  readonly budget: MemoryBudget;
+  readonly budget: MemoryAccounts;
   /** Called whenever the ring has been filled again, with the time that this took according to the transactions. */
   onFilled(tookMs: number): void;
 }

@@ -1,5 +1,5 @@
-import type { MemoryBudget } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
+import type { MemoryBudget } from "./memory-budget.ts";
 import type { MemoryGauge } from "./memory-gauge.ts";
 import { limitsBorrowing } from "./memory-lender.ts";
 import { type MemorySettings, slackOf, splitMemory } from "./memory-split.ts";

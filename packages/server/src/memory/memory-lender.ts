@@ -1,4 +1,5 @@
-import type { MemoryAccount, MemoryBudget } from "@vivarium/core/base";
+import type { MemoryAccount } from "@vivarium/core/base";
+import type { MemoryBudget } from "./memory-budget.ts";
 import type { MemoryGauge } from "./memory-gauge.ts";
 import {
   type MemorySettings,

@@ -1,6 +1,6 @@
-import type { MemoryBudget } from "@vivarium/core/base";
 import type { LogThrottle } from "@vivarium/core/runtime";
 import { type DataTree, ZNODE_BYTES } from "../tree/index.ts";
+import type { MemoryBudget } from "./memory-budget.ts";
 import type { MemoryGauge } from "./memory-gauge.ts";
 import { type MemorySettings, splitMemory, unusedByTree } from "./memory-split.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBudget } from "@vivarium/core/base";
 import { VirtualClock } from "@vivarium/core/runtime";
+import { MemoryBudget } from "./memory-budget.ts";
 import { unlimitedMemory } from "./memory-gauge.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 

@@ -1,10 +1,9 @@
-import type { MemoryBudget } from "@vivarium/core/base";
 import { ErrorCode, OpCode, sessionHex, type Txn, type Zxid } from "@vivarium/core/protocol";
 import type { Clock, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection, PendingRequest } from "../connections/index.ts";
 import type { Extensions } from "../extensions/index.ts";
-import type { MemoryGauge } from "../memory/index.ts";
+import type { MemoryBudget, MemoryGauge } from "../memory/index.ts";
 import { MemoryLimit } from "../memory/index.ts";
 import { SampledTimer, type ServerStats } from "../metrics/index.ts";
 import type { SessionTracker } from "../sessions/index.ts";

@@ -1,4 +1,3 @@
-import { MemoryBudget } from "@vivarium/core/base";
 import type { Txn } from "@vivarium/core/protocol";
 import {
   type Clock,
@@ -13,7 +12,7 @@ import {
   plainHandshakes,
   type Random,
 } from "@vivarium/core/runtime";
-import { type MemoryGauge, NodeMemoryGauge } from "../memory/index.ts";
+import { MemoryBudget, type MemoryGauge, NodeMemoryGauge } from "../memory/index.ts";
 import type { TrafficMonitor } from "../requests/index.ts";
 import type { DamagedDataError } from "../storage/index.ts";
 import type { DataTree } from "../tree/index.ts";

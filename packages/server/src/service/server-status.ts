@@ -1,7 +1,7 @@
-import type { MemoryBudget } from "@vivarium/core/base";
 import type { ClusterId, Zxid } from "@vivarium/core/protocol";
 import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
+import type { MemoryBudget } from "../memory/index.ts";
 import type { ServerStats } from "../metrics/index.ts";
 import type { DigestAlarm } from "./digest-alarm.ts";
 import type { DiskMonitor } from "./disk-monitor.ts";

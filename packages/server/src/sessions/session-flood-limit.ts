@@ -1,5 +1,5 @@
-import type { MemoryBudget } from "@vivarium/core/base";
 import { clientKeyOf } from "@vivarium/core/runtime";
+import type { MemoryBudget } from "../memory/index.ts";
 
 /** The memory that a session uses in the tree, the tracker and the expiry queue. */
 const SESSION_BYTES = 512;

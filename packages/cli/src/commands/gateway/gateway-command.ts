@@ -1,8 +1,8 @@
 import { formatHostAndPort } from "@vivarium/core/protocol";
-import { createLogger, MemoryBudget, textFormat } from "@vivarium/core/runtime";
+import { createLogger, textFormat } from "@vivarium/core/runtime";
 import { openGateway } from "@vivarium/gateway";
 import { formatProblem, parseConfig } from "@vivarium/server/internal/config";
-import { NodeMemoryGauge, splitMemory } from "@vivarium/server/internal/memory";
+import { MemoryBudget, NodeMemoryGauge, splitMemory } from "@vivarium/server/internal/memory";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { surviveSignals } from "../../server-signals.ts";

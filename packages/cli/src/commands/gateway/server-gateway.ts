@@ -1,7 +1,8 @@
 import type { CommandRunner } from "@vivarium/admin";
-import type { InProcessNetwork, Logger, MemoryBudget } from "@vivarium/core/runtime";
+import type { InProcessNetwork, Logger } from "@vivarium/core/runtime";
 import type { Gateway } from "@vivarium/gateway";
 import type { ServerConfig } from "@vivarium/server/internal/config";
+import type { MemoryBudget } from "@vivarium/server/internal/memory";
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { reachableAt } from "../server/local-address.ts";
 import { gatewayOptionsOf } from "./gateway-options.ts";

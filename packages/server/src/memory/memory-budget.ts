@@ -1,10 +1,12 @@
-import { invariant } from "./invariant.ts";
+import {
+  invariant,
+  type MemoryAccount,
+  type MemoryAccounts,
+  type MemoryConsumer,
+  type MemoryKind,
+} from "@vivarium/core/base";
 
 const TURNOVER_BYTES = 4 << 20;
-
-/** The kinds of memory consumer. Metrics report the budget by these names. */
-export const MEMORY_KINDS = ["clients", "admin", "gateway", "replication", "history"] as const;
-export type MemoryKind = (typeof MEMORY_KINDS)[number];
 
 /**
  * The share of the floor that sheddable consumers may always keep, however much the other consumers hold. Otherwise a
@@ -34,69 +36,34 @@ const SCAN_SHARE = 1 / 16;
  */
 const MARGIN_SHARE = 1 / 256;
 
+/** A consumer is small if it holds less than this share of that margin. */
+const SMALL_SHARE = 1 / 8;
+
+/**
+ * Protected consumers are shed too if the unprotected ones hold less than this share of all. Otherwise an attacker that stays
+ * below `protectedBytes` could get small, legitimate consumers shed.
+ */
+const MIN_UNPROTECTED_SHARE = 1 / 8;
+
+/**
+ * An owner's stalled consumers go first while they hold this share of its bytes. A few idle connections must not be closed in
+ * place of a busy one that holds nearly everything.
+ */
+const MIN_STALLED_SHARE = 1 / 4;
+
+/**
+ * Its new consumers go next while they have this share of the remaining weight, so that they do not get a long-lived client
+ * closed for one large reply.
+ */
+const MIN_RECENT_SHARE = 1 / 2;
+
+/** A new consumer below this share of the largest does not count, because hundreds would have to be closed in its place. */
+const TINY_SHARE = 1 / 16;
+
+/** Among the consumers of its owner, an established one keeps this share of its weight, however much of its output is new. */
+const MIN_WEIGHT_SHARE = 1 / 16;
+
 const EXHAUSTED = "the memory budget is exhausted; disconnected its largest consumer";
-
-/** Something whose buffers a client or a peer can grow: a connection, an event stream, a learner's queue. */
-export interface MemoryConsumer {
-  readonly kind: MemoryKind;
-  /**
-   * The remote party, usually its address. Consumers of one owner are added up, so that an attacker gains nothing by
-   * spreading its buffers over many connections. Default: the consumer is counted separately.
-   */
-  readonly owner?: string | undefined;
-  /**
-   * The size up to which the consumer is protected from shedding. A protected consumer is shed only if the unprotected
-   * consumers hold almost nothing. Default 0.
-   */
-  readonly protectedBytes?: number | undefined;
-  /**
-   * Whether the consumer's buffers are emptying normally. Such a consumer is shed after the stalled consumers of the
-   * same owner. Called only when the budget is exhausted. Default false.
-   */
-  isProgressing?(): boolean;
-  /**
-   * Whether the consumer is long-lived. If so, its bytes are weighted by a quarter when choosing what to shed. Default
-   * false.
-   */
-  isEstablished?(): boolean;
-  /**
-   * The part of the consumer's bytes that waits for the server, and not for the remote party. It counts fully towards
-   * the limit, but hardly when choosing what to shed. Default 0.
-   */
-  inTransitBytes?(): number;
-  /**
-   * The part of the consumer's bytes that the remote party has had no chance to take yet. It counts fully when choosing an
-   * owner, but hardly when choosing among that owner's established consumers. Default 0.
-   */
-  newBytes?(): number;
-  /**
-   * Drops the consumer's buffers, usually by closing the connection. The account is already closed. This is called from
-   * inside `charge` or `set` of any account, so it must defer work that is not re-entrant. A consumer without this
-   * method is never shed and must limit itself to a share of {@link MemoryBudget.floorBytes}.
-   *
-   * @param bytes the bytes that the consumer held
-   */
-  shed?(bytes: number): void;
-}
-
-/** The bytes that one consumer holds. After `close`, or after it was shed, every call is ignored. */
-export interface MemoryAccount {
-  readonly bytes: number;
-  readonly isOpen: boolean;
-  /** Adds bytes, and sheds consumers if the budget is exhausted. @returns false if this account is closed or was shed */
-  charge(bytes: number): boolean;
-  release(bytes: number): void;
-  /**
-   * Sets the account's total by charging or releasing the difference.
-   *
-   * @returns false if this account is closed or was shed
-   */
-  set(bytes: number): boolean;
-  /** Releases everything. */
-  close(): void;
-  /** Sheds the consumer although the budget may not be exhausted. @param reason a message for the log */
-  shed(reason: string): void;
-}
 
 /**
  * One limit for all buffers that clients and peers can grow. When a charge exceeds the limit, the budget sheds
@@ -108,7 +75,7 @@ export interface MemoryAccount {
  * if (account.charge(chunk.length)) response.write(chunk, () => account.release(chunk.length));
  * response.on("close", () => account.close());
  */
-export class MemoryBudget {
+export class MemoryBudget implements MemoryAccounts {
   /** Called for each consumer that is shed, before the consumer's `shed` method. */
   onShed: (consumer: MemoryConsumer, bytes: number, reason: string) => void = () => {};
   /** Called whenever another 4 MiB have been charged, whether or not they were released since. */
@@ -132,7 +99,6 @@ export class MemoryBudget {
     this.#limitBytes = floorBytes;
   }
 
-  /** The part of the limit that is not borrowed. Derive other limits from this, because the rest can be taken back. */
   get floorBytes(): number {
     return this.#floorBytes;
   }
@@ -171,7 +137,6 @@ export class MemoryBudget {
     return this.#shedCounts.get(kind) ?? 0;
   }
 
-  /** Opens an empty account. The consumer must close it when it ends. */
   open(consumer: MemoryConsumer): MemoryAccount {
     const account = new BudgetAccount(this.#ledger, consumer);
     this.#ledger.accounts.add(account);
@@ -201,7 +166,7 @@ export class MemoryBudget {
         const victims = chooseVictims(this.#ledger.accounts);
         if (victims.length === 0) return;
         for (const victim of victims) {
-          const isSmall = victim.bytes < marginBytes / 8;
+          const isSmall = victim.bytes < SMALL_SHARE * marginBytes;
           if (!this.#exceeds(isSmall ? targetBytes : this.#limitBytes)) return;
           targetBytes = this.#limitBytes - (isSmall ? marginBytes : 0);
           victim.shed(EXHAUSTED);
@@ -282,9 +247,7 @@ interface Candidate {
 function chooseVictims(accounts: Iterable<BudgetAccount>): BudgetAccount[] {
   const sheddable = [...accounts].filter(({ consumer, bytes }) => consumer.shed !== undefined && bytes > 0);
   const unprotected = sheddable.filter(({ consumer, bytes }) => bytes > (consumer.protectedBytes ?? 0));
-  // Include protected consumers if the unprotected ones hold very little. Otherwise an attacker that stays below
-  // `protectedBytes` could get small, legitimate consumers shed.
-  const eligible = 8 * sumOf(unprotected) >= sumOf(sheddable) ? unprotected : sheddable;
+  const eligible = sumOf(unprotected) >= MIN_UNPROTECTED_SHARE * sumOf(sheddable) ? unprotected : sheddable;
   const ranked: Candidate[] = [];
   for (const candidates of groupByOwner(eligible)) {
     let ownerWeight = totalWeightOf(candidates);
@@ -313,27 +276,29 @@ function inSheddingOrder(candidates: Candidate[]): Candidate[] {
     .map((candidate) => ({ candidate, weight: weightWithinOwner(candidate) }))
     .sort((a, b) => b.weight - a.weight)
     .map(({ candidate }) => candidate);
-  // A few idle connections must not be closed in place of a busy one that holds nearly everything.
   const isStalled = ({ account }: Candidate) => account.consumer.isProgressing?.() !== true;
   const stalled = takeWhileSignificant(sorted, {
     isPreferred: isStalled,
     sizeOf: ({ account }) => account.bytes,
-    share: 1 / 4,
+    share: MIN_STALLED_SHARE,
   });
   const others = sorted.filter((candidate) => !stalled.has(candidate));
-  // New connections must not get a long-lived client of the same address closed for one large reply. Tiny ones do not
-  // count, because hundreds would have to be closed in its place.
-  const leastBytes = others.reduce((most, { account }) => Math.max(most, account.bytes), 0) / 16;
+  const leastBytes = TINY_SHARE * others.reduce((most, { account }) => Math.max(most, account.bytes), 0);
   const isRecent = ({ account }: Candidate) =>
     account.consumer.isEstablished?.() !== true && account.bytes >= leastBytes;
-  const recent = takeWhileSignificant(others, { isPreferred: isRecent, sizeOf: ({ weight }) => weight, share: 1 / 2 });
+  const recent = takeWhileSignificant(others, {
+    isPreferred: isRecent,
+    sizeOf: ({ weight }) => weight,
+    share: MIN_RECENT_SHARE,
+  });
   return [...new Set([...stalled, ...recent, ...others])];
 }
 
 /** The new output of a new consumer counts fully, because an attacker's connections all fill up within one turn. */
 function weightWithinOwner({ account, weight }: Candidate): number {
   const { consumer } = account;
-  return consumer.isEstablished?.() === true ? Math.max(weight / 16, weightOf(account, consumer.newBytes?.())) : weight;
+  if (consumer.isEstablished?.() !== true) return weight;
+  return Math.max(MIN_WEIGHT_SHARE * weight, weightOf(account, consumer.newBytes?.()));
 }
 
 /** Takes the preferred candidates in order, for as long as those that are left have this share of all that are left. */
