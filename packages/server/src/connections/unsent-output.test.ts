@@ -180,3 +180,26 @@ test("a client that half-closes its connection while its read waits still gets t
   assert.deepEqual([client.replies.length, client.isClosed], [1, true]);
   await bed.stop();
 });
+
+test("no client is disconnected for a waiting read whose connection has closed", async () => {
+  const { bed, connect, fillMemory, shedCount } = await startServer();
+  const [client] = (await connect(1)) as [RawClient];
+  await fillMemory();
+  client.send(getData("/large"));
+  await bed.clock.run(1000);
+  assert.equal(client.replies.length, 0);
+  client.connection.destroy();
+  await bed.clock.run(15_000);
+  assert.equal(shedCount(), 0);
+  await bed.stop();
+});
+
+test("the unread replies of clients that have disconnected no longer make memory short", async () => {
+  const { bed, fillMemory } = await startServer();
+  const first = await fillMemory();
+  for (const { connection } of first) connection.destroy();
+  await bed.settle();
+  const second = await fillMemory();
+  assert.equal(second.length, first.length);
+  await bed.stop();
+});
