@@ -103,9 +103,9 @@ export abstract class ConnectionWrapper implements Connection {
     startTls(this.#connection, start);
   }
 
-  startHandshake(name: string): void {
+  startHandshake(name: string, slot?: Promise<void>): void {
     invariant(this.#connection.startHandshake !== undefined, "only an I/O thread's connection has named handshakes");
-    this.#connection.startHandshake(name);
+    this.#connection.startHandshake(name, slot);
   }
 
   end(): void {

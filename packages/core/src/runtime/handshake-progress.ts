@@ -4,7 +4,7 @@ import type { HandshakeState } from "./network.ts";
 export class HandshakeProgress {
   #state: HandshakeState = "unanswered";
   #isAnswered = false;
-  readonly #startMs: number;
+  #startMs: number;
   #changedMs: number;
   /** The time spent in the server's queues before `#changedMs`. */
   #queuedMs = 0;
@@ -12,6 +12,13 @@ export class HandshakeProgress {
   constructor(nowMs: number) {
     this.#startMs = nowMs;
     this.#changedMs = nowMs;
+  }
+
+  /** Forgets the time so far, which the handshake has spent without a slot. */
+  restart(nowMs: number): void {
+    this.#startMs = nowMs;
+    this.#changedMs = nowMs;
+    this.#queuedMs = 0;
   }
 
   update(state: HandshakeState, nowMs: number): void {

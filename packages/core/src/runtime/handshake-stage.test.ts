@@ -278,9 +278,11 @@ const [ANSWERED, QUEUED, DONE] = [1, 2, 7];
 /** A handshake whose client says which state it is in. */
 const reportingHandshake: Handshake = {
   ...oneByteHandshake,
-  accept(connection, onReady) {
+  accept(connection, onReady, slot = Promise.resolve()) {
     connection.onData = ([byte = 0]) =>
-      byte === DONE ? onReady() : connection.onHandshakeState?.(STATES[byte] ?? "queued");
+      continueHandshakeAfter(connection, slot, () =>
+        byte === DONE ? onReady() : connection.onHandshakeState?.(STATES[byte] ?? "queued"),
+      );
   },
 };
 
@@ -347,21 +349,82 @@ test("an address that stalls its answered handshakes does not delay another addr
   assert.deepEqual([served().length, problems()], [1, []]);
 });
 
-for (const [limits, problem] of [
-  [{ maxWaiting: 3 }, "3 connections already wait for their handshakes"],
-  [{ maxHandshakesPerAddress: 2 }, "2 handshakes from this address are already in progress"],
+for (const [about, hosts, byte, delayMs] of [
+  ["several slots, and stall", ["10.0.6.6", "10.0.6.7", "10.0.6.7"], ANSWERED, 1000],
+  ["one slot each, and stall", ["10.0.6.6", "10.0.6.7", "10.0.6.8"], ANSWERED, 2500],
+  ["several slots, and wait for the server", ["10.0.6.6", "10.0.6.7", "10.0.6.7"], QUEUED, 10_000],
 ] as const) {
-  test(`with ${JSON.stringify(limits)}, an address loses its oldest waiting connection`, async () => {
-    const { connect, metrics, problems } = await setUpWaiting({ maxHandshakes: 1, ...limits });
-    const clients = [await connect("10.0.0.7", ANSWERED)];
-    for (const host of ["10.0.0.8", "10.0.6.6", "10.0.6.6", "10.0.6.6"]) clients.push(await connect(host));
-    assert.deepEqual(
-      clients.map(({ error }) => error !== undefined),
-      [false, false, true, false, false],
-    );
-    assert.deepEqual([problems(), metrics], [[problem], { handshakesFailed: 1, handshakesRefused: 1 }]);
+  test(`an address without a slot waits for ${delayMs} ms if the others have ${about}`, async () => {
+    const { clock, connect, served } = await setUpWaiting({ maxHandshakes: 3 });
+    for (const host of hosts) await connect(host, byte);
+    await connect("10.0.0.9", DONE);
+    await clock.run(delayMs - 1);
+    assert.equal(served().length, 0);
+    await clock.run(100);
+    assert.equal(served().length, 1);
   });
 }
+
+test("only an address without a slot takes a stalled one early, from the largest address that stalls", async () => {
+  const { clock, connect, served } = await setUpWaiting({ maxHandshakes: 6 });
+  const clients = [await connect("10.0.6.6", ANSWERED)];
+  for (let i = 0; i < 2; i++) clients.push(await connect("10.0.6.7", ANSWERED));
+  for (let i = 0; i < 3; i++) clients.push(await connect("10.0.6.8", QUEUED));
+  clients.push(await connect("10.0.6.6", ANSWERED));
+  const closed = () => clients.flatMap(({ error }, index) => (error === undefined ? [] : [index]));
+  await clock.run(2000);
+  assert.deepEqual(closed(), []);
+  await connect("10.0.0.9", DONE);
+  assert.deepEqual([served().length, closed()], [1, [1]]);
+});
+
+test("a slow handshake is kept once the reply to the server's answer is queued", async () => {
+  const { clock, connect, send, problems } = await setUpWaiting({ maxHandshakes: 1 });
+  const slow = await connect("10.0.0.8", ANSWERED);
+  await clock.run(3000);
+  await send(slow, QUEUED);
+  await connect("10.0.0.9", DONE);
+  assert.deepEqual(problems(), []);
+});
+
+test("the time without a slot does not count as the client's", async () => {
+  const { clock, connect, send, problems } = await setUpWaiting({ maxHandshakes: 1 });
+  const first = await connect("10.0.0.7", ANSWERED);
+  await connect("10.0.0.8");
+  await connect("10.0.0.9");
+  await clock.run(2000);
+  await send(first, DONE);
+  await clock.run(999);
+  assert.deepEqual(problems(), []);
+});
+
+test("if too many connections wait, the address that has the most loses its oldest", async () => {
+  const { connect, metrics, problems } = await setUpWaiting({ maxHandshakes: 1, maxWaiting: 3 });
+  const clients = [await connect("10.0.0.7", ANSWERED)];
+  for (const host of ["10.0.0.8", "10.0.6.6", "10.0.6.6", "10.0.6.6"]) clients.push(await connect(host));
+  assert.deepEqual(
+    clients.map(({ error }) => error !== undefined),
+    [false, false, true, false, false],
+  );
+  assert.deepEqual(problems(), ["3 connections already wait for their handshakes"]);
+  assert.deepEqual(metrics, { handshakesFailed: 1, handshakesRefused: 1 });
+});
+
+test("waiting connections count towards maxHandshakesPerAddress until they close", async () => {
+  const { clock, connect, send, served, problems } = await setUpWaiting({
+    maxHandshakes: 1,
+    maxHandshakesPerAddress: 1,
+  });
+  const first = await connect("10.0.0.7", ANSWERED);
+  const waiting = await connect("10.0.0.8");
+  await connect("10.0.0.8");
+  waiting.connection.end();
+  await clock.run(0);
+  await connect("10.0.0.8", DONE);
+  await send(first, DONE);
+  await connect("10.0.0.9", DONE);
+  assert.deepEqual([served().length, problems()], [3, ["1 handshakes from this address are already in progress"]]);
+});
 
 test("a connection that newer ones keep overtaking is closed at its deadline", async () => {
   const { clock, connect, send, problems } = await setUpWaiting({ maxHandshakes: 1 });

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "./clock.ts";
 import { reportHandshakeException, runConfinedHandshake } from "./confined-handshake.ts";
-import { type EvictionPolicy, FairPool } from "./fair-pool.ts";
+import { FairPool, find } from "./fair-pool.ts";
 import type { Handshake } from "./handshake.ts";
 import { HandshakeProgress } from "./handshake-progress.ts";
 import type { LogThrottle } from "./log/index.ts";
@@ -13,7 +13,7 @@ export interface HandshakeLimits {
   /** The maximum number of handshakes from one address, including those that wait. 0 or less means no limit. */
   readonly maxHandshakesPerAddress: number;
   /**
-   * The maximum number of connections that wait unread while `maxHandshakes` is reached. If it is 0, none waits, and the
+   * The maximum number of connections that wait while `maxHandshakes` is reached. If it is 0, none waits, and the
    * time that a handshake is queued in this server counts as the peer's.
    */
   readonly maxWaiting: number;
@@ -21,7 +21,7 @@ export interface HandshakeLimits {
   readonly handshakeTimeoutMs: number;
   /**
    * How long a peer may take for its first message before its handshake may be evicted for being slow. Once the server
-   * has answered, the peer has half of the timeout.
+   * has answered, the peer has half of the timeout, unless its address has several slots and another address gets none.
    */
   readonly fairHandshakeMs: number;
   /** The names of the settings behind the first two limits, for the log message when clients are refused. */
@@ -60,21 +60,24 @@ const WAIT_TIMEOUTS = 3;
 /** While connections wait, slow handshakes are looked for at this interval. */
 const EVICTION_INTERVAL_MS = 100;
 
+const SLOW = "the handshake limit is reached, and this handshake was slow";
+const LARGEST_ADDRESS = "the handshake limit is reached, and its address has the most handshakes in progress";
+
 /** An accepted connection that waits for a slot, or whose handshake is in progress. */
 interface Accepted {
   readonly connection: Connection;
   readonly address: string;
-  readonly onReady: () => void;
+  readonly progress: HandshakeProgress;
+  /** Null if the connection has not had to wait. */
+  readonly slot: PromiseWithResolvers<void> | null;
   timer: Timer | null;
-  /** Null while the connection waits. */
-  progress: HandshakeProgress | null;
 }
 
 /**
  * Runs the handshakes of one kind of port within limits, so that clients that start a handshake and never finish it use
  * few resources and cannot lock out other clients.
  *
- * At the limit, a new connection takes the slot of a handshake whose peer is slow, or else waits unread, so that a burst
+ * At the limit, a new connection takes the slot of a handshake whose peer is slow, or else waits, so that a burst
  * of reconnects closes no handshake that the server has paid for. On a port where none may wait, it evicts a handshake from
  * an address that holds more than its share (see {@link FairPool}), or is refused.
  *
@@ -98,17 +101,30 @@ export class HandshakeStage implements Handshake {
   }
 
   accept(connection: Connection, onReady: () => void): void {
+    const { handshake, clock, limits } = this.#options;
     const { remoteAddress: address } = connection;
-    const accepted: Accepted = { connection, address, onReady, timer: null, progress: null };
     const problem = this.#makeSpace(address);
+    const progress = new HandshakeProgress(clock.monotonicMs());
+    const slot = this.#hasSlotFor(address) ? null : Promise.withResolvers<void>();
+    const accepted: Accepted = { connection, address, progress, slot, timer: null };
     if (problem !== null) return this.#refuse(accepted, problem);
     this.#accepted.add(accepted);
     this.#perAddress.set(address, (this.#perAddress.get(address) ?? 0) + 1);
     connection.onClose = (error) => {
       this.#recordFailure(address, error && problemOf(error));
-      if (this.#remove(accepted)) this.#startWaiting();
+      this.#release(accepted);
     };
-    if (this.#hasSlotFor(address)) this.#start(accepted);
+    if (limits.maxWaiting > 0) connection.onHandshakeState = (state) => progress.update(state, clock.monotonicMs());
+    const start = (confined: Connection, onDone: () => void) => handshake.accept(confined, onDone, slot?.promise);
+    this.#run(connection, start, () => {
+      // The owner may refuse the connection without installing callbacks, which is not a failed handshake.
+      connection.onClose = ignore;
+      connection.onHandshakeState = undefined;
+      this.#release(accepted);
+      onReady();
+    });
+    if (!this.#accepted.has(accepted)) return;
+    if (slot === null) this.#giveSlot(accepted);
     else this.#wait(accepted);
   }
 
@@ -146,23 +162,12 @@ export class HandshakeStage implements Handshake {
     connection.destroy(new Error(`no handshake within ${this.#options.limits.handshakeTimeoutMs} ms`));
   }
 
-  #start(accepted: Accepted): void {
-    const { handshake, clock, limits } = this.#options;
-    const { connection } = accepted;
-    const progress = new HandshakeProgress(clock.monotonicMs());
-    accepted.progress = progress;
-    if (limits.maxWaiting > 0) connection.onHandshakeState = (state) => progress.update(state, clock.monotonicMs());
-    const start = (confined: Connection, onDone: () => void) => handshake.accept(confined, onDone);
-    this.#run(connection, start, () => {
-      const hadSlot = this.#running.has(accepted);
-      this.#remove(accepted);
-      // The owner may refuse the connection without installing callbacks, which is not a failed handshake.
-      connection.onClose = ignore;
-      connection.onHandshakeState = undefined;
-      if (hadSlot) this.#startWaiting();
-      accepted.onReady();
-    });
-    if (!this.#accepted.has(accepted)) return;
+  #giveSlot(accepted: Accepted): void {
+    const { clock, limits } = this.#options;
+    const { connection, progress } = accepted;
+    progress.restart(clock.monotonicMs());
+    accepted.slot?.resolve();
+    accepted.timer?.cancel();
     this.#running.add(accepted, accepted.address);
     accepted.timer = this.#setTimer(limits.handshakeTimeoutMs, () => {
       // The timeout is extended only once, because a peer can keep its input queued.
@@ -175,8 +180,6 @@ export class HandshakeStage implements Handshake {
   #wait(accepted: Accepted): void {
     const { handshakeTimeoutMs, maxWaiting, settingNames } = this.#options.limits;
     const waitMs = WAIT_TIMEOUTS * handshakeTimeoutMs;
-    accepted.connection.pause();
-    accepted.connection.postponeStart?.();
     accepted.timer = this.#setTimer(waitMs, () =>
       this.#refuse(accepted, `its handshake could not start within ${waitMs} ms${advice(settingNames?.all)}`),
     );
@@ -191,11 +194,8 @@ export class HandshakeStage implements Handshake {
   #startWaiting(): void {
     while (this.#waiting.size > 0) {
       const next = this.#waiting.takeNext((address) => this.#hasSlotFor(address));
-      if (next !== undefined) {
-        next.timer?.cancel();
-        this.#start(next);
-        next.connection.resume();
-      } else if (!this.#evict({ surplus: () => undefined })) {
+      if (next !== undefined) this.#giveSlot(next);
+      else if (!this.#evict() && !this.#reassignSlot()) {
         this.#evictionTimer ??= this.#setTimer(EVICTION_INTERVAL_MS, () => {
           this.#evictionTimer = null;
           this.#startWaiting();
@@ -203,6 +203,26 @@ export class HandshakeStage implements Handshake {
         return;
       }
     }
+  }
+
+  /**
+   * Gives an address without a slot one of an address that has several, if that peer has had its fair time.
+   * Returns whether it did.
+   */
+  #reassignSlot(): boolean {
+    const { clock, limits } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const allowed = { unansweredMs: limits.fairHandshakeMs, answeredMs: limits.fairHandshakeMs };
+    const isSlow = ({ progress }: Accepted) => progress.isSlow(nowMs, allowed);
+    const largest = this.#running.largestClient(isSlow);
+    const victim = largest.size > 1 ? find(largest, isSlow) : undefined;
+    if (victim === undefined) return false;
+    const next = this.#waiting.takeNext((address) => this.#running.countOf(address) === 0);
+    if (next === undefined) return false;
+    this.#remove(victim);
+    this.#giveSlot(next);
+    victim.connection.destroy(new Error(LARGEST_ADDRESS));
+    return true;
   }
 
   #hasSlotFor(address: string): boolean {
@@ -217,29 +237,25 @@ export class HandshakeStage implements Handshake {
     const { maxHandshakesPerAddress, maxWaiting, settingNames } = this.#options.limits;
     const fromAddress = this.#perAddress.get(address) ?? 0;
     if (maxHandshakesPerAddress > 0 && fromAddress >= maxHandshakesPerAddress) {
-      const problem = `${fromAddress} handshakes from this address are already in progress${advice(settingNames?.perAddress)}`;
-      // Its client may have given up on a connection that waits.
-      const oldest = this.#waiting.oldestOf(address);
-      if (oldest === undefined) return problem;
-      this.#refuse(oldest, problem);
+      return `${fromAddress} handshakes from this address are already in progress${advice(settingNames?.perAddress)}`;
     }
-    if (maxWaiting > 0 || this.#hasSlotFor(address) || this.#evict({}, address)) return null;
+    if (maxWaiting > 0 || this.#hasSlotFor(address) || this.#evict(address)) return null;
     return `${this.#running.size} handshakes are already in progress${advice(settingNames?.all)}`;
   }
 
-  /** Closes a slow handshake, or else one that the policy gives up for `address`. Returns whether there was one. */
-  #evict(policy: Pick<EvictionPolicy<Accepted>, "surplus">, address = ""): boolean {
+  /** Closes a slow handshake, or else one of an address that has more than `address`, if given. Returns whether there was one. */
+  #evict(address?: string): boolean {
     const { clock, limits } = this.#options;
     const nowMs = clock.monotonicMs();
     const allowed = { unansweredMs: limits.fairHandshakeMs, answeredMs: limits.handshakeTimeoutMs / 2 };
-    const isSlow = ({ progress }: Accepted) => progress?.isSlow(nowMs, allowed) === true;
-    const victim = this.#running.evictFor(address, { ...policy, isIdle: isSlow });
+    const isSlow = ({ progress }: Accepted) => progress.isSlow(nowMs, allowed);
+    const victim =
+      address === undefined
+        ? find(this.#running.largestClient(isSlow), isSlow)
+        : this.#running.evictFor(address, { isIdle: isSlow });
     if (victim === undefined) return false;
-    const problem = isSlow(victim)
-      ? "the handshake limit is reached, and this handshake was slow"
-      : "the handshake limit is reached, and its address has the most handshakes in progress";
     this.#remove(victim);
-    victim.connection.destroy(new Error(problem));
+    victim.connection.destroy(new Error(isSlow(victim) ? SLOW : LARGEST_ADDRESS));
     return true;
   }
 
@@ -256,17 +272,22 @@ export class HandshakeStage implements Handshake {
     accepted.connection.destroy();
   }
 
-  /** Returns false if the connection had been removed before. */
-  #remove(accepted: Accepted): boolean {
-    if (!this.#accepted.delete(accepted)) return false;
-    const { address, timer, progress } = accepted;
+  /** Removes a connection, and passes on its slot if it has one. */
+  #release(accepted: Accepted): void {
+    const hadSlot = this.#running.has(accepted);
+    this.#remove(accepted);
+    if (hadSlot) this.#startWaiting();
+  }
+
+  #remove(accepted: Accepted): void {
+    if (!this.#accepted.delete(accepted)) return;
+    const { address, timer } = accepted;
     timer?.cancel();
-    if (progress === null) this.#waiting.delete(accepted);
-    else this.#running.delete(accepted);
+    this.#running.delete(accepted);
+    if (accepted.slot !== null) this.#waiting.delete(accepted);
     const remainingCount = (this.#perAddress.get(address) ?? 1) - 1;
     if (remainingCount === 0) this.#perAddress.delete(address);
     else this.#perAddress.set(address, remainingCount);
-    return true;
   }
 
   /**

@@ -13,7 +13,13 @@ import type { Connection } from "./network.ts";
  * On failure, the handshake destroys the connection with an error.
  */
 export interface Handshake {
-  accept(connection: Connection, onReady: () => void): void;
+  /**
+   * Runs the handshake on an accepted connection.
+   *
+   * @param slot given if the limit on handshakes is reached. Until it resolves, the handshake must spend no significant
+   *   time or memory, but must keep reading: unread input takes memory in the kernel, and hides that the peer has given up.
+   */
+  accept(connection: Connection, onReady: () => void, slot?: Promise<void>): void;
   /**
    * Runs the handshake on an outgoing connection.
    *

@@ -118,12 +118,12 @@ export interface Connection {
    */
   startTls?(start: StartTls): void;
   /**
-   * Runs a handshake in the I/O thread that owns the socket; see `threadHandshake`. It must be called in `onConnection`,
-   * or after `postponeStart`. On success `security` is set and `onConnect` is called. On failure `onClose` is called.
+   * Runs a handshake in the I/O thread that owns the socket; see `threadHandshake`. It must be called in `onConnection`.
+   * On success `security` is set and `onConnect` is called. On failure `onClose` is called.
+   *
+   * @param slot if it is given, the costly part of the handshake waits until it resolves
    */
-  startHandshake?(name: string): void;
-  /** Keeps an I/O thread from reading ahead until `startHandshake` or `resume`. Call it in `onConnection`, after `pause`. */
-  postponeStart?(): void;
+  startHandshake?(name: string, slot?: Promise<void>): void;
   /** Flushes the buffered data and ends the stream. The connection closes once both sides have ended. */
   end(): void;
   /** Closes immediately and discards buffered data. `onClose` receives `reason`. */

@@ -2,7 +2,7 @@ import { clientKeyOf } from "./http-client-key.ts";
 
 /**
  * The connections that wait for a handshake slot. The addresses take turns, and the newest connection of an address goes
- * first: the older ones are more likely to be silent or abandoned, which an unread socket does not show.
+ * first: the client of an older one is more likely to give up before its handshake is complete.
  */
 export class WaitingConnections<Entry extends { readonly address: string }> {
   /** The entries of each client, oldest first, with the client that is served next first. No list is empty. */
@@ -39,10 +39,6 @@ export class WaitingConnections<Entry extends { readonly address: string }> {
       return entries.pop();
     }
     return undefined;
-  }
-
-  oldestOf(address: string): Entry | undefined {
-    return this.#byClient.get(clientKeyOf(address))?.find((entry) => entry.address === address);
   }
 
   oldestOfLargestClient(): Entry | undefined {

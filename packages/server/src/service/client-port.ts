@@ -19,7 +19,7 @@ import type { ServerStatus } from "./server-status.ts";
 const SPARE_DESCRIPTORS = 64;
 /** The share of all file descriptors for the connections that wait for a handshake on one port. */
 const WAITING_DESCRIPTOR_SHARE = 1 / 4;
-/** One connection may wait for a handshake for each this many bytes of the memory budget. Its objects take a quarter of that. */
+/** One connection may wait for a handshake for each this many bytes of the memory budget. It takes less than that with the largest ClientHello. */
 const BUDGET_BYTES_PER_WAITING = 16 << 10;
 /** A request and its reply can hold this many times their size in the memory budget. */
 const COPIES_OF_REQUEST = 4;

@@ -13,6 +13,7 @@ import {
 import type { TlsSettings } from "../config/index.ts";
 import type { Role } from "./certificate-checks.ts";
 import { certificateOf, chainOf, serverCertificateProblem } from "./client-certificate.ts";
+import { holdHello } from "./hold-hello.ts";
 import { HostCheck } from "./host-check.ts";
 import type { HostResolver } from "./host-resolver.ts";
 import type { ReloadingContext } from "./reloading-context.ts";
@@ -64,7 +65,7 @@ export interface TlsHandshakeOptions {
 
 /**
  * Performs the TLS handshake of a client or quorum port. The first byte of a connection shows whether it uses TLS. With
- * port unification, a plaintext connection goes directly to the protocol.
+ * port unification, a plaintext connection goes directly to the protocol, even at the limit on handshakes.
  *
  *   accept ─► first byte ─┬ 0x16 ─► TLS handshake ─► verify certificate and host ─► protocol
  *                         └ other ─► protocol, or close
@@ -76,9 +77,11 @@ export class TlsHandshake implements Handshake {
     this.#options = options;
   }
 
-  accept(connection: Connection, onReady: () => void): void {
+  accept(connection: Connection, onReady: () => void, slot?: Promise<void>): void {
+    const startTlsWith = (received: Uint8Array) => this.#acceptTls(connection, received, onReady);
+    const onHello = slot === undefined ? startTlsWith : holdHello(connection, slot, startTlsWith);
     connection.onData = (chunk) => {
-      if (chunk[0] === HANDSHAKE_RECORD) return this.#acceptTls(connection, chunk, onReady);
+      if (chunk[0] === HANDSHAKE_RECORD) return onHello(chunk);
       if (!this.#options.allowsPlain) return connection.destroy(new Error(PLAIN_REFUSED));
       handOver(connection, onReady, { bytes: chunk });
     };

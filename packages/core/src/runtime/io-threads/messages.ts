@@ -32,8 +32,8 @@ export type Call =
 
 export type ToIoThread =
   | { readonly type: "call"; readonly callId: number; readonly call: Call }
-  | { readonly type: "start"; readonly id: number; readonly handshake: string | null }
-  | { readonly type: "end" | "destroy"; readonly id: number };
+  | { readonly type: "start"; readonly id: number; readonly handshake: string | null; readonly awaitsSlot: boolean }
+  | { readonly type: "slot" | "end" | "destroy"; readonly id: number };
 
 export type ToMainThread =
   | { readonly type: "result"; readonly callId: number; readonly result: unknown }

@@ -46,7 +46,6 @@ export class ProxyConnection implements Connection {
   #state: "open" | "ended" | "destroyed" | "closed" = "open";
   #destroyReason: Error | null = null;
   #isStarted = false;
-  #isStartPostponed = false;
   #isPaused = false;
   #unconfirmedOutputBytes = 0;
   #needsDrain = false;
@@ -102,18 +101,16 @@ export class ProxyConnection implements Connection {
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    if (this.#isStartPostponed && !this.#isStarted) this.#start(null);
     // As with a socket, the callbacks do not run inside `resume`.
     if (this.#heldLength > 0 || this.#isEndHeld) setImmediate(() => this.#releaseHeld());
   }
 
-  postponeStart(): void {
-    this.#isStartPostponed = true;
-  }
-
-  startHandshake(name: string): void {
-    invariant(!this.#isStarted, "a handshake in an I/O thread must start before the socket is read");
-    this.#start(name);
+  startHandshake(name: string, slot?: Promise<void>): void {
+    invariant(!this.#isStarted, "a handshake in an I/O thread must start in onConnection");
+    this.#start(name, slot !== undefined);
+    void slot?.then(() => {
+      if (this.#isReceiving) this.#channel.sendMessage({ type: "slot", id: this.#id });
+    });
   }
 
   end(): void {
@@ -131,9 +128,9 @@ export class ProxyConnection implements Connection {
     else this.#channel.sendMessage({ type: "destroy", id: this.#id });
   }
 
-  /** Lets the I/O thread read the socket, unless `onConnection` has started a handshake or postponed that. */
+  /** Lets the I/O thread read the socket, unless `onConnection` has started a handshake. */
   startUnlessStarted(): void {
-    if (!this.#isStarted && !this.#isStartPostponed) this.#start(null);
+    if (!this.#isStarted) this.#start(null);
   }
 
   receiveReady(security: Security | undefined): void {
@@ -187,9 +184,9 @@ export class ProxyConnection implements Connection {
     return this.#state === "open" || this.#state === "ended";
   }
 
-  #start(handshake: string | null): void {
+  #start(handshake: string | null, awaitsSlot = false): void {
     this.#isStarted = true;
-    if (this.#isReceiving) this.#channel.sendMessage({ type: "start", id: this.#id, handshake });
+    if (this.#isReceiving) this.#channel.sendMessage({ type: "start", id: this.#id, handshake, awaitsSlot });
   }
 
   #deliver(bytes: Uint8Array): void {

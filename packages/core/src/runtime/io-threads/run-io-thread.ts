@@ -96,7 +96,9 @@ class IoThreadLoop {
       case "call":
         return this.#answer(message.callId, message.call);
       case "start":
-        return this.#start(message.id, message.handshake);
+        return this.#start(message.id, message.handshake, message.awaitsSlot);
+      case "slot":
+        return this.#relays.get(message.id)?.grantSlot?.();
       case "end":
         return this.#relays.get(message.id)?.end();
       case "destroy":
@@ -169,10 +171,10 @@ class IoThreadLoop {
     this.channel.sendMessage({ type: "accepted", listenerId, id, addresses });
   }
 
-  #start(id: number, handshakeName: string | null): void {
+  #start(id: number, handshakeName: string | null, awaitsSlot: boolean): void {
     const handshake = handshakeName === null ? null : this.#services.handshakes?.[handshakeName];
     invariant(handshake !== undefined, "the entry module of the I/O thread does not provide the requested handshake");
-    this.#relays.get(id)?.start(handshake);
+    this.#relays.get(id)?.start(handshake, awaitsSlot);
   }
 
   /** Resolves when the ended connections have sent their output and closed, or at the timeout. */

@@ -34,6 +34,8 @@ export interface SocketRelayOptions {
  * reads nothing until the main thread has admitted the connection and chosen its handshake.
  */
 export class SocketRelay {
+  /** Lets a handshake continue that has started without a slot. */
+  grantSlot: (() => void) | undefined;
   readonly #id: number;
   readonly #connection: Connection;
   readonly #channel: SocketRelayOptions["channel"];
@@ -63,7 +65,7 @@ export class SocketRelay {
   }
 
   /** Starts reading. With a handshake, data is relayed only after that has completed. */
-  start(handshake: Handshake | null): void {
+  start(handshake: Handshake | null, awaitsSlot: boolean): void {
     const connection = this.#connection;
     const onData = (chunk: Uint8Array): void => this.#relayInput(chunk);
     connection.resume();
@@ -72,10 +74,13 @@ export class SocketRelay {
       return;
     }
     connection.onHandshakeState = (state) => this.#channel.sendMessage({ type: "handshakeState", id: this.#id, state });
+    const slot = awaitsSlot ? Promise.withResolvers<void>() : undefined;
+    this.grantSlot = slot?.resolve;
     runConfinedHandshake(connection, {
       clock: { defer: setImmediate },
-      start: (confined, onReady) => handshake.accept(confined, onReady),
+      start: (confined, onReady) => handshake.accept(confined, onReady, slot?.promise),
       onReady: () => {
+        this.grantSlot = undefined;
         connection.onData = onData;
         this.#channel.sendMessage({ type: "ready", id: this.#id, security: connection.security });
       },

@@ -6,12 +6,12 @@ import type { Handshake } from "../handshake.ts";
  */
 export function threadHandshake(name: string): Handshake {
   return {
-    accept(connection, onReady) {
+    accept(connection, onReady, slot) {
       if (connection.startHandshake === undefined) {
         return connection.destroy(new Error("this connection does not belong to an I/O thread"));
       }
       connection.onConnect = onReady;
-      connection.startHandshake(name);
+      connection.startHandshake(name, slot);
     },
     dial: (connection) => connection.destroy(new Error("I/O threads do not open outgoing connections")),
   };
