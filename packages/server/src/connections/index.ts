@@ -8,6 +8,6 @@ export type { EndedTerm } from "./held-connections.ts";
 export { RESERVED_XID_REST, withSignOf } from "./long-xids.ts";
 export { SUCCESSOR_PARK_MS } from "./parked-connections.ts";
 export { PauseReason } from "./read-control.ts";
-export { newRequest, type PendingRequest, releaseFrame } from "./receive-buffer.ts";
+export { newRequest, type PendingRequest, releaseFrame, type WaitReason } from "./receive-buffer.ts";
 export { SMALL_OUTPUT_BYTES, type UnsentOutput } from "./unsent-output.ts";
 export { WATCH_HEAP_SHARE, WatchLimit } from "./watch-limit.ts";

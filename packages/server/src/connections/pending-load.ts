@@ -1,7 +1,5 @@
 /** The load that a connection has queued since it last had no pending request. @see Backlog */
 export class PendingLoad {
-  /** True if the next request must wait until no request is pending. */
-  isBlocked = false;
   /**
    * The memory used by unanswered requests. It is decreased as each request is answered, so `clear` does not reset it.
    */
@@ -29,12 +27,9 @@ export class PendingLoad {
     return true;
   }
 
-  /** Resets the load when no request is pending. Returns whether the next request was waiting for that. */
-  clear(): boolean {
-    const { isBlocked } = this;
-    this.isBlocked = false;
+  /** Resets the load when no request is pending. */
+  clear(): void {
     this.#largestWriteBytes = 0;
     this.#weight = 0;
-    return isBlocked;
   }
 }

@@ -9,6 +9,7 @@ import {
   releaseFrame,
   SMALL_OUTPUT_BYTES,
   type UnsentOutput,
+  type WaitReason,
 } from "../connections/index.ts";
 import type { ServerStats } from "../metrics/index.ts";
 import { type DataTree, PARSED_BYTE_WEIGHT, readWeight } from "../tree/index.ts";
@@ -56,25 +57,28 @@ export interface AdmissionHost {
   postpone(connection: ClientConnection): void;
 }
 
+const newQueue = () => new Set<ClientConnection>();
+
 /**
  * Counts the requests in flight, and pauses a connection whose next request must wait (backpressure). Requests wait in
  * the sockets and are not dropped or reordered.
  *
- *   paused because                              unpaused when
- *   too much of its output is unsent            its socket has drained
- *   too many requests are in flight             capacity is free, or it has no pending request
- *   its reply is large and memory is short      other clients have read theirs, or the wait has lasted too long
- *   too many heavy bytes are in flight          capacity is reserved for its write, in FIFO order
- *   it has queued too much work (`Backlog`)     it has no pending request
- *   it authenticates too often                  `AuthThrottle` allows its packet
- *   it writes or syncs during a drain           the next term starts, or the leadership transfer is given up
- *   it writes or syncs at a closed `WriteGate`  the gate opens, or the next term starts
+ *   reason    paused because                              unpaused when
+ *   socket    too much of its output is unsent            its socket has drained
+ *   capacity  too many requests are in flight             capacity is free, or it has no pending request
+ *   ready     one of those two waits has ended            `next` returns it
+ *   memory    its reply is large and memory is short      other clients have read theirs, or the wait has lasted too long
+ *   heavy     too many heavy bytes are in flight          capacity is reserved for its write
+ *   backlog   it has queued too much work (`Backlog`)     it has no pending request
+ *   auth      it authenticates too often                  `AuthThrottle` allows its packet
+ *   drain     it writes or syncs after `stopWrites`       the next term starts, or the leadership transfer is given up
+ *   gate      it writes or syncs at a closed `WriteGate`  the gate opens, or the next term starts
  *
  * A limit on the number of writes is not enough: a thousand one-megabyte writes exceed what a leader buffers for a
  * follower, and the leader would lose its quorum.
  *
- * A connection waits for one reason at a time. It is checked only when that reason may have cleared, so the cost of a
- * turn does not depend on how many are paused.
+ * A connection waits for one reason at a time, its `waitsFor`. It is checked only when that reason may have cleared, so
+ * the cost of a turn does not depend on how many are paused.
  *
  * @see RequestThrottler, ZooKeeperServer.shouldThrottle
  */
@@ -82,19 +86,15 @@ export class Admission {
   readonly #host: AdmissionHost;
   readonly backlog: Backlog;
   readonly #authThrottle: AuthThrottle;
-  /** Connections that wait for their sockets to drain. */
-  readonly #waitingForSocket = new Set<ClientConnection>();
-  /** Connections whose next read waits for other sockets to drain, in FIFO order. */
-  readonly #waitingForMemory = new Set<ClientConnection>();
-  /** Connections that wait for fewer requests to be in flight, in FIFO order. */
-  readonly #queue = new Set<ClientConnection>();
-  /** Connections that `next` can unpause. */
-  readonly #ready = new Set<ClientConnection>();
-  /** Connections that wait with a heavy write, and its size. They move to `#reserved` when capacity is free. */
-  readonly #heavyQueue = new Map<ClientConnection, number>();
-  readonly #reserved = new Map<ClientConnection, number>();
-  /** Connections that wait because of `stopWrites`; null while writes are taken. */
-  #stoppedWriters: Set<ClientConnection> | null = null;
+  /** The waiting connections in FIFO order, for the reasons that no event of the connection itself ends. */
+  readonly #queues = {
+    capacity: newQueue(),
+    ready: newQueue(),
+    memory: newQueue(),
+    heavy: newQueue(),
+    drain: newQueue(),
+  };
+  #areWritesStopped = false;
   /** Bytes of the heavy writes that are in flight or reserved. */
   #heavyBytes = 0;
   /** Requests with an xid above 0 that are not yet answered. */
@@ -130,13 +130,12 @@ export class Admission {
 
   /** Makes writes and syncs wait in their connections, until `unpauseWrites`. */
   stopWrites(): void {
-    this.#stoppedWriters ??= new Set();
+    this.#areWritesStopped = true;
   }
 
   unpauseWrites(): void {
-    const stopped = this.#stoppedWriters ?? [];
-    this.#stoppedWriters = null;
-    for (const connection of stopped) this.wake(connection);
+    this.#areWritesStopped = false;
+    for (const connection of this.#queues.drain) this.wake(connection);
   }
 
   /**
@@ -144,9 +143,30 @@ export class Admission {
    * connection is processed again when the request may proceed.
    */
   delays(connection: ClientConnection, request: PendingRequest, route: Route, body: BorrowedReader): boolean {
-    if (this.#hasCapacity(connection, request, route, body)) return false;
-    connection.receiveBuffer.readControl.pause(PauseReason.admission);
+    const reason = this.#reasonToWait(connection, request, route, body);
+    if (reason === null) return false;
+    this.#pause(connection, reason);
+    if (reason === "gate") this.#wakeAtOpenGate(connection);
     return true;
+  }
+
+  /** In `delays`, this closure would cost each request an allocation. */
+  #wakeAtOpenGate(connection: ClientConnection): void {
+    this.#host.writeGate.whenOpen(() => this.wake(connection));
+  }
+
+  #pause(connection: ClientConnection, reason: WaitReason): void {
+    this.#setWait(connection, reason);
+    connection.receiveBuffer.readControl.pause(PauseReason.admission);
+  }
+
+  /** Changes the reason for which a connection waits. No other code changes it or the queues. */
+  #setWait(connection: ClientConnection, reason: WaitReason | null): void {
+    const queues: Partial<Record<WaitReason, Set<ClientConnection>>> = this.#queues;
+    const { receiveBuffer } = connection;
+    if (receiveBuffer.waitsFor !== null) queues[receiveBuffer.waitsFor]?.delete(connection);
+    if (reason !== null) queues[reason]?.add(connection);
+    receiveBuffer.waitsFor = reason;
   }
 
   /** Like `delays`, for any read: makes it wait if memory is short and its reply would be large. */
@@ -182,9 +202,7 @@ export class Admission {
     receiveBuffer.memoryWaitEndMs ||= Math.ceil(nowMs + MEMORY_WAIT_SHARE * (session?.timeoutMs ?? 0));
     if (nowMs >= receiveBuffer.memoryWaitEndMs) return false;
     stats.throttleWaits++;
-    receiveBuffer.readControl.pause(PauseReason.admission);
-    if (connection.sendBuffer.needsBackpressure(true)) this.#waitingForSocket.add(connection);
-    else this.#waitingForMemory.add(connection);
+    this.#pause(connection, connection.sendBuffer.needsBackpressure(true) ? "socket" : "memory");
     this.#checkMemoryLater();
     return true;
   }
@@ -199,49 +217,46 @@ export class Admission {
   #checkMemory(): void {
     const { unsentOutput, clock, limits } = this.#host;
     this.#isMemoryCheckDue = false;
-    if (this.#waitingForMemory.size === 0) return;
+    if (this.#queues.memory.size === 0) return;
     unsentOutput.shedStalled(MEMORY_CHECK_INTERVAL_MS);
     const nowMs = clock.monotonicMs();
-    for (const connection of this.#waitingForMemory) {
+    for (const connection of this.#queues.memory) {
       const { receiveBuffer, memory } = connection;
       const mayWait = unsentOutput.isShort && nowMs < receiveBuffer.memoryWaitEndMs;
-      if (mayWait && !unsentOutput.hasSmallShare(memory.owner, limits.maxBufferBytes)) continue;
-      this.#waitingForMemory.delete(connection);
-      this.wake(connection);
+      if (!mayWait || unsentOutput.hasSmallShare(memory.owner, limits.maxBufferBytes)) this.wake(connection);
     }
     this.#checkMemoryLater();
   }
 
-  #hasCapacity(connection: ClientConnection, request: PendingRequest, route: Route, body: BorrowedReader): boolean {
-    const { load, writesAwaitingSync } = connection.receiveBuffer;
+  #reasonToWait(
+    connection: ClientConnection,
+    request: PendingRequest,
+    route: Route,
+    body: BorrowedReader,
+  ): WaitReason | null {
     if (route === "write" || request.type === OpCode.sync) {
-      if (this.#stoppedWriters !== null) {
-        this.#stoppedWriters.add(connection);
-        return false;
-      }
-      if (!this.#host.writeGate.isOpen()) return this.#waitForGate(connection);
-      load.isBlocked = !this.backlog.admitsWrite(connection, request);
-      return !load.isBlocked && this.#hasBytesFor(connection, request, body);
+      if (this.#areWritesStopped) return "drain";
+      if (!this.#host.writeGate.isOpen()) return "gate";
+      if (!this.backlog.admitsWrite(connection, request)) return "backlog";
+      return this.#hasBytesFor(connection, request, body) ? null : "heavy";
     }
+    if (route === "read") return this.backlog.admitsRead(connection, request, body) ? null : "backlog";
     // Auth packets wait for writes that await a sync, because those writes must run with the identities that
     // the client had when it sent them.
-    load.isBlocked = route === "read" ? !this.backlog.admitsRead(connection, request, body) : writesAwaitingSync > 0;
-    if (load.isBlocked) return false;
-    return (route !== "auth" && route !== "sasl") || this.#authThrottle.admits(connection, request.size);
-  }
-
-  #waitForGate(connection: ClientConnection): false {
-    this.#host.writeGate.whenOpen(() => this.wake(connection));
-    return false;
+    if (connection.receiveBuffer.writesAwaitingSync > 0) return "backlog";
+    return (route === "auth" || route === "sasl") && !this.#authThrottle.admits(connection, request.size)
+      ? "auth"
+      : null;
   }
 
   #hasBytesFor(connection: ClientConnection, request: PendingRequest, body: BorrowedReader): boolean {
     const { limits } = this.#host;
+    const { receiveBuffer } = connection;
     const bytes = inFlightBytes(this.#host, connection, request, body);
     if (bytes <= limits.lightWriteBytes) return true;
     request.heavyBytes = bytes;
-    if (this.#heavyBytes < limits.heavyWriteWindowBytes || this.hasReservation(connection)) return true;
-    this.#heavyQueue.set(connection, bytes);
+    if (this.#heavyBytes < limits.heavyWriteWindowBytes || receiveBuffer.reservedBytes > 0) return true;
+    receiveBuffer.wantedBytes = bytes;
     return false;
   }
 
@@ -256,7 +271,7 @@ export class Admission {
     if (receiveBuffer.memoryWaitEndMs !== 0 && receiveBuffer.frames.pending === 0) receiveBuffer.memoryWaitEndMs = 0;
     this.#inProcess++;
     this.#heavyBytes += request.heavyBytes;
-    if (this.#reserved.size > 0) this.#endReservation(connection);
+    this.#endReservation(connection);
     receiveBuffer.load.memoryBytes += request.size + REQUEST_BYTES;
     receiveBuffer.load.replyBytes += request.replyBytes;
     if (request.xid > 0) {
@@ -282,10 +297,11 @@ export class Admission {
     this.#uncount(connection, request);
     releaseFrame(request);
     if (request.heavyBytes > 0) this.#freeHeavy(request.heavyBytes);
-    const { pending, load } = connection.receiveBuffer;
+    const { pending, load, waitsFor } = connection.receiveBuffer;
     if (pending.length > 0) return;
-    if (load.clear()) this.wake(connection);
-    else if (this.#queue.size > 0 && this.#queue.delete(connection)) this.#ready.add(connection);
+    load.clear();
+    if (waitsFor === "backlog") this.wake(connection);
+    else if (waitsFor === "capacity") this.#setWait(connection, "ready");
   }
 
   /**
@@ -319,28 +335,24 @@ export class Admission {
   /** Frees capacity, and reserves it for the queued heavy writes until it is used up. */
   #freeHeavy(freedBytes: number): void {
     this.#heavyBytes -= freedBytes;
-    for (const [connection, bytes] of this.#heavyQueue) {
+    for (const connection of this.#queues.heavy) {
       if (this.#heavyBytes >= this.#host.limits.heavyWriteWindowBytes) return;
-      this.#heavyQueue.delete(connection);
-      this.#reserved.set(connection, bytes);
-      this.#heavyBytes += bytes;
+      const { receiveBuffer } = connection;
+      receiveBuffer.reservedBytes = receiveBuffer.wantedBytes;
+      this.#heavyBytes += receiveBuffer.reservedBytes;
       this.wake(connection);
     }
   }
 
-  /** Whether the connection has waited with a heavy write, which may now proceed. */
-  hasReservation(connection: ClientConnection): boolean {
-    return this.#reserved.has(connection);
-  }
-
-  #endReservation(connection: ClientConnection): void {
-    const bytes = this.#reserved.get(connection);
-    this.#reserved.delete(connection);
-    if (bytes !== undefined) this.#freeHeavy(bytes);
+  #endReservation({ receiveBuffer }: ClientConnection): void {
+    const { reservedBytes } = receiveBuffer;
+    receiveBuffer.reservedBytes = 0;
+    if (reservedBytes > 0) this.#freeHeavy(reservedBytes);
   }
 
   /** Lets a connection that is paused for admission try its next request again, in a later turn. */
   wake(connection: ClientConnection): void {
+    this.#setWait(connection, null);
     connection.receiveBuffer.readControl.clear(PauseReason.admission);
     this.#host.postpone(connection);
     connection.receiveBuffer.readControl.unpauseIfClear();
@@ -348,13 +360,10 @@ export class Admission {
 
   /** Checks a connection between two requests. If it must wait, pauses it and returns true. See `next`. */
   pauseIfNeeded(connection: ClientConnection): boolean {
-    if (connection.sendBuffer.needsBackpressure(this.#host.unsentOutput.isShort))
-      this.#waitingForSocket.add(connection);
-    else if (this.#isFullFor(connection)) this.#queue.add(connection);
-    else return false;
-    const { readControl } = connection.receiveBuffer;
-    if (!readControl.isPausedBy(PauseReason.admission)) this.#host.stats.throttleWaits++;
-    readControl.pause(PauseReason.admission);
+    const isUnread = connection.sendBuffer.needsBackpressure(this.#host.unsentOutput.isShort);
+    if (!isUnread && !this.#isFullFor(connection)) return false;
+    if (!connection.receiveBuffer.readControl.isPausedBy(PauseReason.admission)) this.#host.stats.throttleWaits++;
+    this.#pause(connection, isUnread ? "socket" : "capacity");
     return true;
   }
 
@@ -370,28 +379,24 @@ export class Admission {
     return this.#inProcess + this.#orphans > globalOutstandingLimit && connection.receiveBuffer.pending.length > 0;
   }
 
-  /** Whether the connection is paused because its client does not read its replies. */
-  waitsForClient(connection: ClientConnection): boolean {
-    return this.#waitingForSocket.has(connection);
-  }
-
   /** Called when the connection's socket has drained. */
   sent(connection: ClientConnection): void {
-    if (this.#waitingForSocket.delete(connection)) this.#ready.add(connection);
+    if (connection.receiveBuffer.waitsFor === "socket") this.#setWait(connection, "ready");
   }
 
   /** The next connection that can be read again, if there is one. */
   next(): ClientConnection | undefined {
+    const { memory, ready, capacity } = this.#queues;
     // Fast path: usually no connection is waiting.
-    if (this.#ready.size === 0 && this.#queue.size === 0 && this.#waitingForMemory.size === 0) return undefined;
-    return this.#nextOf(this.#waitingForMemory) ?? this.#nextOf(this.#ready) ?? this.#nextOf(this.#queue);
+    if (ready.size === 0 && capacity.size === 0 && memory.size === 0) return undefined;
+    return this.#nextOf(memory) ?? this.#nextOf(ready) ?? this.#nextOf(capacity);
   }
 
   #nextOf(waiting: Set<ClientConnection>): ClientConnection | undefined {
     for (const connection of waiting) {
-      if (waiting === this.#queue && this.#isFullFor(connection)) return undefined;
-      if (waiting === this.#waitingForMemory && this.#host.unsentOutput.isShort) return undefined;
-      waiting.delete(connection);
+      if (waiting === this.#queues.capacity && this.#isFullFor(connection)) return undefined;
+      if (waiting === this.#queues.memory && this.#host.unsentOutput.isShort) return undefined;
+      this.#setWait(connection, null);
       if (this.pauseIfNeeded(connection)) continue;
       connection.receiveBuffer.readControl.clear(PauseReason.admission);
       return connection;
@@ -399,15 +404,10 @@ export class Admission {
     return undefined;
   }
 
-  /** Removes a closed or held connection from all queues. */
+  /** Ends the wait and the reservation of a closed or held connection. */
   forget(connection: ClientConnection): void {
-    this.#stoppedWriters?.delete(connection);
-    this.#waitingForSocket.delete(connection);
-    this.#waitingForMemory.delete(connection);
-    this.#queue.delete(connection);
-    this.#ready.delete(connection);
+    this.#setWait(connection, null);
     connection.receiveBuffer.load.clear();
-    this.#heavyQueue.delete(connection);
     this.#endReservation(connection);
     this.#authThrottle.forget(connection);
   }
