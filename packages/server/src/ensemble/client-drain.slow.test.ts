@@ -130,6 +130,19 @@ test("a client that knows no other server returns at its second attempt or after
   await ensemble.end();
 });
 
+test("a client that is reconnecting at the signal returns at its second attempt", async () => {
+  const { ensemble, crowd, first } = await start({ settings: { shutdownTimeoutMs: 55_000 } });
+  const client = await ensemble.client(first);
+  await crowd.add(first, MANY);
+  client.connection.destroy();
+  await ensemble.run(100);
+  const stopped = terminate(ensemble, first);
+  assert.equal(await (await ensemble.connect(first)).handshake(client.session), undefined);
+  assert.equal(await (await ensemble.client(first, client.session)).outcome(ping), "OK");
+  await stopped();
+  await ensemble.end();
+});
+
 test("a session has its whole timeout from its last ping before the drain closed it", async () => {
   const { ensemble, crowd, leader, first } = await start();
   const client = await ensemble.client(first, { timeOut: 10_000 });

@@ -16,7 +16,7 @@ const TRANSFER_TIMEOUTS = 2.5;
 const MAX_TRANSFERS = 2;
 /** A client that knows another server has tried it within this time after its connection was closed. */
 const RETURN_MS = 1000;
-const LONG_AGO = Number.NEGATIVE_INFINITY;
+const AT_ONCE = Number.NEGATIVE_INFINITY;
 
 export interface ClientDrainOptions {
   readonly config: Pick<ServerConfig, "shutdownTimeoutMs" | "leaderTransferTimeoutMs">;
@@ -24,6 +24,8 @@ export interface ClientDrainOptions {
   readonly logger: Logger;
   readonly listener: ClientListener;
   readonly cycle: TermCycle;
+  /** Whether the tree has this global session. */
+  readonly hasSession: (sessionId: bigint) => boolean;
 }
 
 /**
@@ -38,8 +40,8 @@ export class ClientDrain {
   readonly ended = this.#outcome.promise;
   /** The connections that are still to be closed. A client that returns stays until the stop. */
   #remaining: ClientConnection[];
-  /** The sessions that were here when the drain began, and when it closed their connections. */
-  readonly #closedAtMs = new Map<bigint, number>();
+  /** When each session that the drain has closed or refused may return. */
+  readonly #returnsAtMs = new Map<bigint, number>();
   #transfers = 0;
   #timer: Timer | null = null;
 
@@ -54,7 +56,7 @@ export class ClientDrain {
       return;
     }
     logger.info("draining clients", { clients: this.#remaining.length, shutdownTimeoutMs: config.shutdownTimeoutMs });
-    for (const { claimedSessionId: id } of this.#remaining) if (id !== null) this.#closedAtMs.set(id, LONG_AGO);
+    for (const { claimedSessionId: id } of this.#remaining) if (id !== null) this.#returnsAtMs.set(id, AT_ONCE);
     listener.admitsSession = (sessionId) => this.#mayReturn(sessionId);
     cycle.announceStop();
     this.#step();
@@ -67,14 +69,16 @@ export class ClientDrain {
   }
 
   /**
-   * Lets a client of this member resume its session here, except at its first attempt right after it was closed. It may
-   * know no other server, and its session would then expire during the drain.
+   * Refuses new sessions, and a session's first attempt unless it has had time to try another server. A client that tries
+   * again may know no other server, and its session would expire during the drain.
    */
   #mayReturn(sessionId: bigint): boolean {
-    const closedAtMs = this.#closedAtMs.get(sessionId);
-    if (closedAtMs === undefined) return false;
-    this.#closedAtMs.set(sessionId, LONG_AGO);
-    return this.#options.clock.monotonicMs() - closedAtMs >= RETURN_MS;
+    const { clock, hasSession } = this.#options;
+    const returnsAtMs = this.#returnsAtMs.get(sessionId);
+    // The leader decides about a session that is unknown here, so that invented IDs use no memory.
+    if (returnsAtMs === undefined && !hasSession(sessionId)) return sessionId !== 0n;
+    this.#returnsAtMs.set(sessionId, AT_ONCE);
+    return returnsAtMs !== undefined && clock.monotonicMs() >= returnsAtMs;
   }
 
   /** The time until the drain must end, so that the rest of the stop meets the deadline. */
@@ -118,7 +122,7 @@ export class ClientDrain {
     const count = Math.max(CLIENTS_PER_STEP, Math.ceil(this.#remaining.length / steps));
     this.#remaining.sort((a, b) => costOfClosing(a) - costOfClosing(b));
     for (const connection of this.#remaining.splice(0, count)) {
-      if (connection.claimedSessionId !== null) this.#closedAtMs.set(connection.claimedSessionId, nowMs);
+      if (connection.claimedSessionId !== null) this.#returnsAtMs.set(connection.claimedSessionId, nowMs + RETURN_MS);
       connection.close("the server is stopping");
     }
   }
