@@ -275,7 +275,8 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
         servers,
         leader: async () => servers[(await ensemble.leader()).sid - 1],
         async restart(server) {
-          await memberOf(server).stop();
+          // The default grace period of the Helm chart.
+          await memberOf(server).stop({ graceMs: 60_000 });
           return serverOf(await memberOf(server).start());
         },
         isolate: (server) => namespaces.isolate(memberOf(server).sid),

@@ -14,6 +14,8 @@ const MEBIBYTE = 2 ** 20;
 /** The share of a container's limit that `memoryLimit` has by default. */
 const MEMORY_LIMIT_SHARE = 0.9;
 const SAMPLE_MS = 100;
+/** The Helm chart's timing. */
+const CHART_SETTINGS: Settings = { ...FAST_FAILOVER, shutdownTimeoutMs: 55_000 };
 
 /** Returns a server's options in a container. Without a cgroup, they include the sizes that it would derive from one. */
 export function containerOptions(limitMegabytes: number, { hasCgroup }: { hasCgroup: boolean }) {
@@ -119,7 +121,7 @@ async function withContainers<T>(
   const limit = hasCgroup ? `a cgroup (v${cgroups.version})` : "`memoryLimit` and the heap size only, without a cgroup";
   remark(`in the containers, memory was limited by ${limit}`);
   try {
-    return await work(target.isJvm === true ? SAMPLE_TIMING : { ...FAST_FAILOVER, ...vivariumSettings }, {
+    return await work(target.isJvm === true ? SAMPLE_TIMING : { ...CHART_SETTINGS, ...vivariumSettings }, {
       commandPrefix: (dataDir) => [...(cgroups?.enter(dataDir) ?? []), "env", `NODE_OPTIONS=${nodeOptions}`],
       jvmFlags,
       linkMegabits: LINK_MEGABITS,

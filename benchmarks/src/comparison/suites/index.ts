@@ -4,7 +4,7 @@ import { archive } from "./archive.ts";
 import { capacitySuites } from "./capacity.ts";
 import { changes } from "./changes.ts";
 import { connections, latency } from "./connections.ts";
-import { crowd } from "./crowd.ts";
+import { crowdSuites } from "./crowd.ts";
 import { curves } from "./curves.ts";
 import { ensemble } from "./ensemble.ts";
 import { etcd } from "./etcd.ts";
@@ -54,7 +54,7 @@ export const suites: readonly Suite[] = [
   ...failoverSuites,
   stability,
   ...capacitySuites,
-  crowd,
+  ...crowdSuites,
   opening,
   start,
   ...workloadSuites,

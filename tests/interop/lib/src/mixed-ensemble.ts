@@ -141,8 +141,8 @@ export class Member {
     return this.process?.kill();
   }
 
-  stop() {
-    return this.process?.stop();
+  stop(options?: Parameters<ServerProcess["stop"]>[0]) {
+    return this.process?.stop(options);
   }
 
   async restart(options?: MemberStartOptions): Promise<this> {

@@ -1,0 +1,3 @@
+module vivarium/benchmarks/crowd
+
+go 1.27
