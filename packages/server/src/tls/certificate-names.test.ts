@@ -32,6 +32,9 @@ const names: readonly (readonly [der: string, name: string])[] = [
   ["300d310b300906035504030c026120", "CN=a\\ "],
   ["300b3109300706035504031300", "CN="],
   ["3000", ""],
+  // Indefinite lengths, which only BER allows. OpenSSL and Java accept them in a certificate.
+  ["30103180300a06035504031303626f620000", "CN=bob"],
+  ["301e3180308006035504031303626f6200000000310a3008060355040a130178", "O=x,CN=bob"],
 ];
 
 test("subjects are formatted as in Java, because ACLs contain these names", () => {
@@ -50,7 +53,7 @@ test("a name in UTF-16 is decoded without changing the certificate", () => {
 
 for (const [fault, der] of [
   ["a value that is longer than its attribute", "300e310c300a06035504031304626f62"],
-  ["an indefinite length", "30103180300a06035504031303626f620000"],
+  ["an indefinite length without an end", "300e3180300a06035504031303626f62"],
   ["a type that is not an OID", "300e310c300a04035504031303626f62"],
   ["an attribute that is not constructed", "300e310c100a06035504031303626f62"],
   ["an attribute without a value", "3009310730050603550403"],
@@ -59,6 +62,17 @@ for (const [fault, der] of [
     assert.throws(() => subjectName(readValue(Buffer.from(der, "hex"))));
   });
 }
+
+test("alternative names in BER are read too", () => {
+  const der = (tag: string, content: string) => `${tag}${(content.length / 2).toString(16).padStart(2, "0")}${content}`;
+  // An indefinite length, and a DNS name whose tag has the long form.
+  const extension = der("30", `0603551d11${der("04", "30809f0203612e6287040a0000070000")}`);
+  const certificate = der("30", der("30", `${"3000".repeat(6)}${der("a3", der("30", extension))}`));
+  assert.deepEqual(certificateNames(Buffer.from(certificate, "hex")).alternativeNames, [
+    { kind: 2, name: "a.b" },
+    { kind: 7, name: "10.0.0.7" },
+  ]);
+});
 
 test("the subject and alternative names are extracted from a certificate", () => {
   const { raw } = new X509Certificate(readTestdata("bob.pem"));

@@ -6,7 +6,7 @@
  */
 import type { PeerCertificate } from "@vivarium/core/runtime";
 import { decode, oidOf } from "./asn1.ts";
-import { elementsOf, hasTag, readValue, Tag, tagNumberOf, type Value } from "./der-reader.ts";
+import { elementsOf, hasTag, readBerValue, Tag, type Value } from "./der-reader.ts";
 
 /** The attribute types that have a keyword in RFC 2253, by encoded OID. Others are written as an OID and a hexadecimal value. */
 const KEYWORDS: ReadonlyMap<string, string> = new Map([
@@ -27,10 +27,10 @@ const StringTag = { utf8: 0x0c, printable: 0x13, teletex: 0x14, ia5: 0x16, bmp: 
 /**
  * Returns the subject and the subject alternative names of a certificate.
  * @param certificate a DER certificate that OpenSSL has already parsed
- * @throws Error if its names are not in DER format
+ * @throws Error if its names are malformed
  */
 export function certificateNames(certificate: Buffer): PeerCertificate {
-  const fields = elementsOf(elementsOf(readValue(certificate))[0]);
+  const fields = elementsOf(elementsOf(readBerValue(certificate))[0]);
   // The version field [0] comes first, but version 1 certificates omit it.
   const subject = fields[hasTag(fields[0], Tag.context0) ? 5 : 4];
   return { subject: subjectName(subject), alternativeNames: alternativeNames(fields) };
@@ -82,8 +82,8 @@ function alternativeNames(fields: readonly Value[]): PeerCertificate["alternativ
   if (extension === undefined) return [];
   const value = extension.at(-1);
   if (value?.tag !== Tag.octets) throw new Error("expected an ASN.1 OCTET STRING");
-  return elementsOf(readValue(value.content)).map((name) => {
-    const kind = tagNumberOf(name);
+  return elementsOf(readBerValue(value.content)).map((name) => {
+    const kind = name.tagNumber;
     return { kind, name: kind === IP_ADDRESS ? formatAddress(name.content) : name.content.toString("latin1") };
   });
 }
