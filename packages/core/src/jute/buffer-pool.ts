@@ -10,7 +10,8 @@ export const MIN_POOLED_BYTES = 4096;
  * Sizes are rounded up to eight size classes per power of two, so at most an eighth is wasted.
  */
 export class BufferPool {
-  readonly #limitBytes: number;
+  /** The maximum total size of idle buffers. A lower value does not evict those that are already in the pool. */
+  limitBytes: number;
   readonly #free: (memory: Uint8Array) => void;
   readonly #minBytes: number;
   readonly #bySize = new Map<number, Uint8Array[]>();
@@ -26,7 +27,7 @@ export class BufferPool {
    */
   constructor(limitBytes: number, free: (memory: Uint8Array) => void = () => {}, minBytes = MIN_POOLED_BYTES) {
     this.#minBytes = minBytes;
-    this.#limitBytes = limitBytes;
+    this.limitBytes = limitBytes;
     this.#free = free;
   }
 
@@ -59,7 +60,7 @@ export class BufferPool {
 
   /** Without this, one burst of another size would keep small buffers out of the pool for good. */
   #evictOtherSizes(size: number): void {
-    const isSmallShareFull = this.#smallBytes + chargeOf(size) > this.#limitBytes / 2;
+    const isSmallShareFull = this.#smallBytes + chargeOf(size) > this.limitBytes / 2;
     for (const [otherSize, buffers] of this.#bySize) {
       if (otherSize === size || (isSmallShareFull && otherSize >= MIN_POOLED_BYTES)) continue;
       this.#bySize.delete(otherSize);
@@ -74,8 +75,8 @@ export class BufferPool {
   }
 
   #hasSpaceFor(size: number): boolean {
-    if (this.#bytes + chargeOf(size) > this.#limitBytes) return false;
-    return size >= MIN_POOLED_BYTES || this.#smallBytes + chargeOf(size) <= this.#limitBytes / 2;
+    if (this.#bytes + chargeOf(size) > this.limitBytes) return false;
+    return size >= MIN_POOLED_BYTES || this.#smallBytes + chargeOf(size) <= this.limitBytes / 2;
   }
 
   /** @param count the number of buffers that enter the pool; negative if they leave it */

@@ -1,5 +1,6 @@
 /** Client sockets: frames, buffers, backpressure and connection limits. Calls the `ClientService` that it is given. */
 
+export { sizeBufferPools } from "./buffer-pools.ts";
 export { ClientConnection } from "./client-connection.ts";
 export { ClientListener, type ClientService } from "./client-listener.ts";
 export { CONNECTION_BYTES, TLS_BYTES } from "./connection-memory.ts";

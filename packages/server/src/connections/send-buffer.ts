@@ -1,7 +1,8 @@
-import { BufferPool, Writer } from "@vivarium/core/jute";
+import { Writer } from "@vivarium/core/jute";
 import { REPLY_HEADER_BYTES } from "@vivarium/core/protocol";
-import { type Connection, freeMemory } from "@vivarium/core/runtime";
+import type { Connection } from "@vivarium/core/runtime";
 import type { ConnectionStats, ServerStats } from "../metrics/index.ts";
+import { outputMemory } from "./buffer-pools.ts";
 import { RESERVED_XID_REST, withSignOf } from "./long-xids.ts";
 import { SMALL_OUTPUT_BYTES } from "./unsent-output.ts";
 
@@ -25,9 +26,6 @@ const FIRST_OUTPUT_BYTES = 128;
 const KEPT_OUTPUT_BYTES = 4 << 10;
 /** Up to this size, growing a kept buffer again costs less than a new writer that grows in one step. */
 const REGROWN_OUTPUT_BYTES = 64 << 10;
-
-/** Output buffers, shared by all connections. */
-const outputMemory = new BufferPool(16 << 20, freeMemory);
 
 export interface SendBufferOptions {
   readonly socket: Connection;

@@ -9,7 +9,7 @@ import {
   maxOpenFiles,
 } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import { type ClientConnection, ClientListener } from "../connections/index.ts";
+import { type ClientConnection, ClientListener, sizeBufferPools } from "../connections/index.ts";
 import { MemoryMonitor } from "../memory/index.ts";
 import type { ServerStats } from "../metrics/index.ts";
 import type { ServerEnvironment } from "./server-environment.ts";
@@ -75,6 +75,7 @@ export class ClientPort {
       clock,
       log,
     });
+    sizeBufferPools(environment.budget.floorBytes);
     warnOfLargeRequests(config, environment.budget.floorBytes, logger);
     const limits = clientHandshakeLimits(config, environment.budget.floorBytes);
     const handshakes = (handshake: Handshake) => new HandshakeStage({ handshake, limits, clock, log, metrics: stats });
