@@ -17,8 +17,8 @@ const COOLDOWN_FACTOR = 3;
 const SHORT_COLLECTION_MS = 50;
 /** Once collections have taken this long in one event-loop turn, the full cooldown applies even at the limit. */
 const MAX_COLLECTED_MS = 500;
-/** The slack allows for a young generation of this size. On a large machine, V8 lets it grow further. */
-const MAX_YOUNG_GENERATION_BYTES = 32 << 20;
+/** The share of the slack that the young generation may take. V8 lets it grow further, because it does not know the slack. */
+const YOUNG_GENERATION_SHARE = 1 / 8;
 
 export interface CollectionPacerOptions {
   readonly config: MemorySettings;
@@ -84,10 +84,14 @@ export class CollectionPacer {
       const isAtLimit = leftBytes < Math.min(garbageBytes, slackOf(split) / 4);
       cooldownMs = isAtLimit ? 0 : durationMs - SHORT_COLLECTION_MS;
     }
-    this.#collectAbove(garbageBytes, { cooldownMs, usesSlack });
+    const maxYoungBytes = usesSlack ? YOUNG_GENERATION_SHARE * slackOf(split) : Number.POSITIVE_INFINITY;
+    this.#collectAbove(garbageBytes, { cooldownMs, maxYoungBytes });
   }
 
-  #collectAbove(garbageBytes: number, { cooldownMs, usesSlack }: { cooldownMs: number; usesSlack: boolean }): void {
+  #collectAbove(
+    garbageBytes: number,
+    { cooldownMs, maxYoungBytes }: { cooldownMs: number; maxYoungBytes: number },
+  ): void {
     const { gauge, clock } = this.#options;
     const { collector } = gauge;
     if (collector === undefined) return;
@@ -97,7 +101,7 @@ export class CollectionPacer {
     if (allocatedBytes - this.#liveBytes < garbageBytes || startMs < this.#lastCollection.endMs + cooldownMs) return;
     // V8 keeps the pages that disconnected clients have freed, where the tree cannot use them.
     const hasFreePages = this.#peakHeapBytes - this.liveHeapBytes > garbageBytes;
-    const shrinksHeap = hasFreePages || (usesSlack && collector.youngGenerationBytes() > MAX_YOUNG_GENERATION_BYTES);
+    const shrinksHeap = hasFreePages || collector.youngGenerationBytes() > maxYoungBytes;
     collector.collect(shrinksHeap);
     const endMs = clock.monotonicMs();
     this.#lastCollection = { endMs, durationMs: endMs - startMs };

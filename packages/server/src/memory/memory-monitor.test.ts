@@ -68,8 +68,8 @@ for (const [residentBytes, limitBytes] of [
   });
 }
 
-/** A monitor in a container of 1 GiB, with a heap of 560 MiB. The test sets the sizes in `use`, in MiB. */
-function monitorContainer({ collectionMs = 0 } = {}) {
+/** A monitor in a container, by default of 1 GiB, with a heap of 560 MiB. The test sets the sizes in `use`, in MiB. */
+function monitorContainer({ collectionMs = 0, totalMib = 1024 } = {}) {
   const clock = new VirtualClock();
   const use = { resident: 100, tree: 0, heap: 30, liveHeap: 30, young: 32, collections: 0, shrinks: 0 };
   let pausedMs = 0;
@@ -82,7 +82,7 @@ function monitorContainer({ collectionMs = 0 } = {}) {
   };
   const gauge = {
     ...unlimitedMemory,
-    totalBytes: 1024 * MIB,
+    totalBytes: totalMib * MIB,
     heapBytes: 560 * MIB,
     residentBytes: () => use.resident * MIB,
     collector: { allocatedBytes: heapUsedBytes, heapUsedBytes, youngGenerationBytes: () => use.young * MIB, collect },
@@ -214,14 +214,17 @@ test("near the limit, the heap returns its free pages once after many of its obj
   assert.deepEqual(shrinks, [0, 0, 0, 1, 1, 1]);
 });
 
-for (const [resident, young, shrinks] of [
-  [700, 32, 0],
-  [700, 128, 1],
-  [950, 128, 1],
-  [600, 128, 0],
+for (const [resident, totalMib, young, shrinks] of [
+  [700, 1024, 32, 0],
+  [700, 1024, 128, 1],
+  [950, 1024, 128, 1],
+  [600, 1024, 128, 0],
+  [350, 512, 16, 0],
+  [350, 512, 32, 1],
+  [250, 512, 32, 0],
 ] as const) {
-  test(`a process of ${resident} MiB shrinks a young generation of ${young} MiB ${shrinks} times`, async () => {
-    const { clock, use } = monitorContainer();
+  test(`a process of ${resident} MiB in ${totalMib} MiB shrinks a young generation of ${young} MiB ${shrinks} times`, async () => {
+    const { clock, use } = monitorContainer({ totalMib });
     Object.assign(use, { resident, young, heap: 200 });
     await clock.run(1000);
     assert.deepEqual([use.collections, use.shrinks], [1, shrinks]);

@@ -6,9 +6,8 @@ const MIB = 1 << 20;
  */
 export const MIN_BUFFER_BYTES = 32 * MIB;
 /**
- * The fraction of memory reserved as slack, for memory that cannot be charged to the budget: uncollected garbage and
- * allocator fragmentation. Under `npm run abuse` these take about 200 MiB regardless of the size of the tree, so the
- * fraction only matters for small limits.
+ * The fraction of memory reserved as slack, for memory that is not charged to the budget. In a container of 512 MiB,
+ * `npm run abuse` exceeds `memoryLimit` with 37.5%. docs/internals/memory.md#slack says what takes that memory.
  */
 const SLACK_SHARE = 0.45;
 const MAX_SLACK_BYTES = 256 * MIB;
