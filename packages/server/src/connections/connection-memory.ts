@@ -11,7 +11,7 @@ import { type OutputHolder, SMALL_OUTPUT_BYTES, type UnsentOutput } from "./unse
 /** The memory used by the objects of an idle connection and its socket. */
 export const CONNECTION_BYTES = 4 << 10;
 /** OpenSSL's state and record buffers, and the stream between it and the socket. */
-export const TLS_BYTES = 48 << 10;
+export const TLS_BYTES = 44 << 10;
 /** TLS encrypts output in parts, and holds up to two copies of one. */
 const TLS_OUTPUT_BYTES = 128 << 10;
 /** The memory used by the objects of one identity, excluding its text. */
