@@ -1,6 +1,7 @@
 import { utf8Length } from "@vivarium/core/jute";
 import { type ACL, type ClientInfo, ErrorCode, type Id, MAX_ACL_BYTES } from "@vivarium/core/protocol";
 import type { AuthContext, AuthId, AuthProvider, AuthResult } from "../../plugin-api/index.ts";
+import { PathMap } from "../maps/path-map.ts";
 import type { WorkMeter } from "../work-meter.ts";
 import { EnsembleProvider, type NameCheck } from "./ensemble-provider.ts";
 import { Grants, isAnyone } from "./grants.ts";
@@ -181,5 +182,10 @@ function sameId(a: Id, b: Id): boolean {
  */
 function withoutDuplicates(acl: readonly ACL[]): Iterable<ACL> {
   if (acl.length === 1) return acl;
-  return new Map(acl.map((entry) => [JSON.stringify([entry.perms, entry.id.scheme, entry.id.id]), entry])).values();
+  const seen = new PathMap<true>();
+  return acl.filter(({ perms, id }) => {
+    const { size } = seen;
+    seen.set(JSON.stringify([perms, id.scheme, id.id]), true);
+    return seen.size > size;
+  });
 }

@@ -1,5 +1,6 @@
 import type { ACL, Id } from "@vivarium/core/protocol";
 import type { AuthProvider } from "../../plugin-api/index.ts";
+import { PathMap } from "../maps/path-map.ts";
 import type { WorkMeter } from "../work-meter.ts";
 
 /** An ACL with more entries than this keeps its index for its lifetime. */
@@ -12,10 +13,10 @@ const ALL_BITS = -1;
 interface Index {
   /** The permissions granted to world:anyone. */
   anyone: number;
-  readonly literal: Map<string, number>;
+  readonly literal: PathMap<number>;
   readonly others: ACL[];
   /** Caches the permissions that `others` grants to recently checked IDs. */
-  matched: Map<string, number> | undefined;
+  matched: PathMap<number> | undefined;
 }
 
 /** A provider as the server holds it. Only built-in providers have the additional member. */
@@ -70,7 +71,8 @@ export class Grants {
     return perms;
   }
 
-  #matched({ others, matched }: Index, id: Id, work: WorkMeter | undefined): number {
+  #matched(index: Index, id: Id, work: WorkMeter | undefined): number {
+    const { others, matched } = index;
     const cachedPerms = matched?.get(keyOf(id));
     if (cachedPerms !== undefined) return cachedPerms;
     const provider = this.#providers.get(id.scheme ?? "");
@@ -80,8 +82,8 @@ export class Grants {
       if (entryId.scheme !== id.scheme || entryId.id === null || id.id === null) continue;
       if (provider?.matches(id.id, entryId.id)) perms |= bits;
     }
-    if (matched !== undefined && matched.size > others.length) matched.clear();
-    matched?.set(keyOf(id), perms);
+    if (matched !== undefined && matched.size > others.length) index.matched = new PathMap();
+    index.matched?.set(keyOf(id), perms);
     return perms;
   }
 
@@ -97,14 +99,14 @@ export class Grants {
   #newIndex(acl: readonly ACL[], work: WorkMeter | undefined): Index {
     const index = this.#indexOf(acl, work);
     if (acl.length > LONG_ACL_ENTRIES) {
-      index.matched = new Map();
+      index.matched = new PathMap();
       this.#ofLongAcls.set(acl, index);
     }
     return index;
   }
 
   #indexOf(entries: readonly ACL[], work?: WorkMeter): Index {
-    const index: Index = { anyone: 0, literal: new Map(), others: [], matched: undefined };
+    const index: Index = { anyone: 0, literal: new PathMap(), others: [], matched: undefined };
     for (const entry of entries) {
       const { id, perms } = entry;
       work?.addText(id.id?.length ?? 0);

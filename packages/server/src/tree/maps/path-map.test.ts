@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PathMap } from "./path-map.ts";
+import { HASHED_LENGTH } from "./text-hash.ts";
 
 test("behaves like a Map at any size, including deletion during iteration", () => {
   const map = new PathMap<number>();
@@ -27,4 +28,18 @@ test("behaves like a Map at any size, including deletion during iteration", () =
     assert.equal(map.delete(path), true);
   }
   assert.deepEqual([map.size, ...map], [0]);
+});
+
+test("a long key is never passed to a Map, where V8 would compare it with all others of its length", (t) => {
+  const path = "/".padEnd(HASHED_LENGTH + 1, "a");
+  const spies = (["get", "set", "delete"] as const).map((name) => t.mock.method(Map.prototype, name));
+  const map = new PathMap<number>();
+  map.set(path, 1);
+  map.set(path, 2);
+  map.replaceKey(path);
+  const results = [map.size, map.get(path), map.delete(path), map.get(path)];
+  const keys = spies.flatMap(({ mock }) => mock.calls.map((call) => call.arguments[0]));
+  t.mock.restoreAll();
+  assert.deepEqual(results, [1, 2, true, undefined]);
+  assert.ok(keys.length > 0 && !keys.includes(path));
 });

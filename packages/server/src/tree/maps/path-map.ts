@@ -5,15 +5,15 @@ const SPLIT_ABOVE = 16 * 1024;
 const SHARD_BITS = 8;
 
 /**
- * A map keyed by path that scales to millions of entries. A single Map rehashes all entries at once when it grows or
- * shrinks, which takes hundreds of milliseconds at that size, so a large PathMap is sharded. Very long paths use a
- * custom hash, because V8 hashes them by length alone.
+ * A map keyed by path, or by other text that a client chooses, which scales to millions of entries. A single Map rehashes
+ * all entries at once when it grows or shrinks, which takes hundreds of milliseconds at that size, so a large PathMap is
+ * sharded. Very long keys use a custom hash, because V8 hashes them by length alone.
  */
 export class PathMap<V> {
   readonly #seed: number;
   #shards: Map<string, V>[] = [new Map()];
   /** Buckets of long paths by hash. None is empty. */
-  #longPathBuckets: Map<number, Map<string, V>> | undefined = undefined;
+  #longPathBuckets: Map<number, Bucket<V>> | undefined = undefined;
   #size = 0;
 
   constructor(hashSeed = 0) {
@@ -60,7 +60,7 @@ export class PathMap<V> {
     for (const shard of this.#allShards()) yield* shard.keys();
   }
 
-  *#allShards(): Iterable<Map<string, V>> {
+  *#allShards(): Iterable<Map<string, V> | Bucket<V>> {
     yield* this.#shards;
     yield* this.#longPathBuckets?.values() ?? [];
   }
@@ -70,12 +70,10 @@ export class PathMap<V> {
     return this.#shards[number] as Map<string, V>;
   }
 
-  #longPathBucketFor(path: string): Map<string, V> {
+  #longPathBucketFor(path: string): Bucket<V> {
     const hash = hashOfText(this.#seed, path);
     this.#longPathBuckets ??= new Map();
-    const shard = this.#longPathBuckets.get(hash) ?? new Map<string, V>();
-    this.#longPathBuckets.set(hash, shard);
-    return shard;
+    return this.#longPathBuckets.getOrInsertComputed(hash, () => new Bucket());
   }
 
   #deleteLong(path: string): boolean {
@@ -90,5 +88,42 @@ export class PathMap<V> {
     const entries = this.#shards[0] as Map<string, V>;
     this.#shards = Array.from({ length: 1 << SHARD_BITS }, () => new Map());
     for (const [path, value] of entries) this.#shardOf(path).set(path, value);
+  }
+}
+
+/**
+ * The long keys that have one custom hash. They must not reach any Map or Set, even a small one: V8 looks each key up in
+ * its global string table, where all long strings of one length collide.
+ */
+class Bucket<V> {
+  /** Replaced on each change, so that an iteration is not affected. */
+  #entries: readonly [key: string, value: V][] = [];
+
+  get size(): number {
+    return this.#entries.length;
+  }
+
+  get(key: string): V | undefined {
+    return this.#entries.find(([own]) => own === key)?.[1];
+  }
+
+  set(key: string, value: V): void {
+    const entry = this.#entries.find(([own]) => own === key);
+    if (entry === undefined) this.#entries = [...this.#entries, [key, value]];
+    else entry[1] = value;
+  }
+
+  delete(key: string): boolean {
+    const { size } = this;
+    this.#entries = this.#entries.filter(([own]) => own !== key);
+    return this.size < size;
+  }
+
+  *[Symbol.iterator](): Iterator<[key: string, value: V]> {
+    for (const entry of this.#entries) if (this.#entries.includes(entry)) yield [...entry];
+  }
+
+  *keys(): Iterable<string> {
+    for (const [key] of this) yield key;
   }
 }
