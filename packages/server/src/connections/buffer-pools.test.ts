@@ -16,6 +16,8 @@ for (const [budgetMib, keptMib] of [
     for (const pool of [frameMemory, outputMemory]) {
       for (let i = 0; i < 20; i++) pool.release(new Uint8Array(MIB));
       assert.equal(Math.ceil(pool.bytes / MIB), keptMib);
+      // Other tests of this process need space in the pools.
+      for (let i = 0; i < 20; i++) pool.acquire(MIB);
     }
     await bed.stop();
   });
