@@ -65,8 +65,10 @@ export class Grants {
   #granted(acl: Index, caller: Index, work: WorkMeter | undefined): number {
     let perms = acl.anyone;
     const [smaller, larger] = acl.literal.size < caller.literal.size ? [acl, caller] : [caller, acl];
-    work?.add(smaller.literal.size);
-    for (const [key, bits] of smaller.literal) perms |= bits & (larger.literal.get(key) ?? 0);
+    for (const [key, bits] of smaller.literal) {
+      work?.addText(key.length);
+      perms |= bits & (larger.literal.get(key) ?? 0);
+    }
     for (const { id } of caller.others) perms |= id.scheme === "super" ? ALL_BITS : this.#matched(acl, id, work);
     return perms;
   }

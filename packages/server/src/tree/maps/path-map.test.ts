@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PathMap } from "./path-map.ts";
-import { HASHED_LENGTH } from "./text-hash.ts";
+import { HASHED_LENGTH, hashOfText, mixHash } from "./text-hash.ts";
 
 test("behaves like a Map at any size, including deletion during iteration", () => {
   const map = new PathMap<number>();
@@ -42,4 +42,23 @@ test("a long key is never passed to a Map, where V8 would compare it with all ot
   t.mock.restoreAll();
   assert.deepEqual(results, [1, 2, true, undefined]);
   assert.ok(keys.length > 0 && !keys.includes(path));
+});
+
+test("keeps two long keys apart that have the same custom hash", () => {
+  const prefix = "/".padEnd(HASHED_LENGTH, "a");
+  const prefixHash = hashOfText(0, prefix);
+  // Two states that differ only in their low bits merge if the next characters differ in the same bits.
+  const stateOf = (code: number) => mixHash(prefixHash, code);
+  const groups = Map.groupBy(Array(0x8000).keys(), (code) => stateOf(code) >>> 16);
+  const codes = groups.values().find(({ length }) => length > 1) ?? [];
+  const [first, second] = codes.map((code) => prefix + String.fromCharCode(code, stateOf(code))) as [string, string];
+  assert.equal(hashOfText(0, first), hashOfText(0, second));
+
+  const map = new PathMap<number>();
+  map.set(first, 1);
+  assert.deepEqual([map.get(second), map.delete(second)], [undefined, false]);
+  map.set(second, 2);
+  assert.deepEqual([map.size, map.get(first), map.get(second)], [2, 1, 2]);
+  map.delete(first);
+  assert.deepEqual([...map], [[second, 2]]);
 });
