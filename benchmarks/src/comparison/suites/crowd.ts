@@ -80,7 +80,9 @@ async function measure(scene: Scene, incident: Incident): Promise<void> {
     const failure = await step().catch((error: Error) => error);
     report = await clients.untilRecovered(RECOVERY_DEADLINE_MS);
     if (failure === undefined) continue;
-    context.remark(`the crowd ended in "${incident.title}", because a member did not serve again`);
+    context.remark(
+      `the crowd ended in "${incident.title}", because a member did not serve again: ${failure.message.split("\n")[0]}`,
+    );
     break;
   }
   const { disconnections, expiredSessions, longestPauseMs, longestDelayMs, cpuPercent, pending } = report;
