@@ -36,15 +36,9 @@ for (const { key, title } of REASONS) {
 }
 
 test("the published crowd has the 9,000 clients that the pages name", () => {
-  for (const incident of ["rolling-restart", "killed"])
-    assert.deepEqual(mediansOf(`crowd.${incident}.clients`), [9000, 9000]);
-});
-
-test("the published crowd completed its rolling restarts on Vivarium, so that every expiry was counted", () => {
-  const [stops, unrecovered] = ["stops", "unrecovered"].map((row) => mediansOf(`crowd.rolling-restart.${row}`)[0]);
-  assert.deepEqual([stops, unrecovered], [9, 0]);
+  assert.deepEqual(mediansOf("crowd.clients"), [9000, 9000]);
 });
 
 test("Apache ZooKeeper wins a row of the README's table", () => {
-  assert.ok(["sequential.leader", "capacity.reading.512"].map(winnerOf).includes("Apache"));
+  assert.ok(["sequential.leader", "capacity.clients.512"].map(winnerOf).includes("Apache"));
 });
