@@ -10,6 +10,7 @@ import (
 	"math"
 	"net"
 	"os"
+	"syscall"
 	"time"
 )
 
@@ -62,7 +63,8 @@ type connection struct {
 // Resumes the session, or creates it if its ID is 0.
 func connect(address string, config *tls.Config, current *session) (*connection, error) {
 	deadline := time.Now().Add(connectTimeout)
-	socket, err := tls.DialWithDialer(&net.Dialer{Deadline: deadline, KeepAlive: -1}, "tcp", address, config)
+	dialer := &net.Dialer{Deadline: deadline, KeepAlive: -1, Control: avoidTimeWait}
+	socket, err := tls.DialWithDialer(dialer, "tcp", address, config)
 	if err != nil {
 		return nil, err
 	}
@@ -80,6 +82,13 @@ func connect(address string, config *tls.Config, current *session) (*connection,
 	}
 	*current = session{id: int64(binary.BigEndian.Uint64(response[8:])), password: [16]byte(response[20:])}
 	return c, nil
+}
+
+// All clients share one address. In a storm, closed sockets would use up its ports, and each connect would search them all.
+func avoidTimeWait(_, _ string, socket syscall.RawConn) error {
+	return socket.Control(func(fd uintptr) {
+		_ = syscall.SetsockoptLinger(int(fd), syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1})
+	})
 }
 
 func (c *connection) close() { _ = c.socket.Close() }
