@@ -61,3 +61,18 @@ for (const size of [3000, 5000, 30_000, 100_000]) {
     }
   });
 }
+
+test("a connection that keeps reading reuses its buffer, until it only pings", () => {
+  const socket = new FakeConnection({ write: () => true });
+  const host = { needsFlush: () => undefined, stats: new ServerStats() };
+  const stats = new ConnectionStats({ nowMs: 0, wallMs: 0 });
+  const sendBuffer = new SendBuffer({ socket, host, stats, memory: { update() {} } });
+  for (let count = 0; count < 100; count++) {
+    sendBuffer.send(new Uint8Array(count % 2 === 0 ? 30_000 : 200));
+    sendBuffer.flush();
+  }
+  assert.ok(sendBuffer.out.bytes.length >= 30_000);
+  sendBuffer.reply({ xid: -2, zxid: 0, err: 0 });
+  sendBuffer.flush();
+  assert.ok(sendBuffer.out.bytes.length <= 4096);
+});

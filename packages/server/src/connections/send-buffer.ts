@@ -26,6 +26,8 @@ const FIRST_OUTPUT_BYTES = 128;
 const KEPT_OUTPUT_BYTES = 4 << 10;
 /** Up to this size, growing a kept buffer again costs less than a new writer that grows in one step. */
 const REGROWN_OUTPUT_BYTES = 64 << 10;
+/** A connection whose buffer had to grow again this often is busy, and keeps it until a reply without a body, as to a ping. */
+const BUSY_GROWTH_COUNT = 8;
 
 export interface SendBufferOptions {
   readonly socket: Connection;
@@ -58,6 +60,7 @@ export class SendBuffer {
   /** The capacity of `#out` when `#memory` was last notified. */
   #reportedBytes = FIRST_OUTPUT_BYTES;
   #socketBytes = 0;
+  #growthCount = 0;
   /** The additional size of each header: 4 with 64-bit xids, otherwise 0. */
   #extraXidBytes = 0;
   /** The `xidRest` of the request that was read last. Replies that bypass the pending requests answer that one. */
@@ -202,9 +205,14 @@ export class SendBuffer {
     socket.write(out.written());
     // Bytes that the kernel has accepted can be overwritten. Otherwise the socket still reads from this buffer.
     const isSent = socket.bufferedBytes === 0;
-    if (isSent && out.bytes.length <= KEPT_OUTPUT_BYTES) {
+    if (out.length === REPLY_START_BYTES + this.#extraXidBytes) this.#growthCount = 0;
+    if (
+      isSent &&
+      out.bytes.length <= (this.#growthCount < BUSY_GROWTH_COUNT ? KEPT_OUTPUT_BYTES : REGROWN_OUTPUT_BYTES)
+    ) {
       out.reset();
     } else if (isSent && out.bytes.length <= REGROWN_OUTPUT_BYTES) {
+      this.#growthCount++;
       outputMemory.release(out.bytes);
       out.moveTo(outputMemory.acquire(KEPT_OUTPUT_BYTES));
     } else {
