@@ -76,3 +76,18 @@ test("a connection that keeps reading reuses its buffer, until it only pings", (
   sendBuffer.flush();
   assert.ok(sendBuffer.out.bytes.length <= 4096);
 });
+
+test("a connection that was busy and then only polls small replies keeps at most 4 KiB, although it never pings", () => {
+  const socket = new FakeConnection({ write: () => true });
+  const host = { needsFlush: () => undefined, stats: new ServerStats() };
+  const stats = new ConnectionStats({ nowMs: 0, wallMs: 0 });
+  const sendBuffer = new SendBuffer({ socket, host, stats, memory: { update() {} } });
+  // A single large reply after the polls does not make it busy again.
+  for (const lengths of [Array(20).fill(30_000).concat(Array(20).fill(200)), [30_000]]) {
+    for (const length of lengths) {
+      sendBuffer.send(new Uint8Array(length));
+      sendBuffer.flush();
+    }
+    assert.ok(sendBuffer.out.bytes.length <= 4096, `it keeps ${sendBuffer.out.bytes.length} bytes`);
+  }
+});

@@ -26,8 +26,13 @@ const FIRST_OUTPUT_BYTES = 128;
 const KEPT_OUTPUT_BYTES = 4 << 10;
 /** Up to this size, growing a kept buffer again costs less than a new writer that grows in one step. */
 const REGROWN_OUTPUT_BYTES = 64 << 10;
-/** A connection whose buffer had to grow again this often is busy, and keeps it until a reply without a body, as to a ping. */
+/** A connection whose buffer had to grow again this often is busy, and keeps it. */
 const BUSY_GROWTH_COUNT = 8;
+/**
+ * A connection is no longer busy after a reply without a body, as to a ping, or after this many small writes in a row. A
+ * client that polls sends no pings.
+ */
+const QUIET_WRITE_COUNT = 16;
 
 export interface SendBufferOptions {
   readonly socket: Connection;
@@ -61,6 +66,7 @@ export class SendBuffer {
   #reportedBytes = FIRST_OUTPUT_BYTES;
   #socketBytes = 0;
   #growthCount = 0;
+  #smallWriteCount = 0;
   /** The additional size of each header: 4 with 64-bit xids, otherwise 0. */
   #extraXidBytes = 0;
   /** The `xidRest` of the request that was read last. Replies that bypass the pending requests answer that one. */
@@ -205,7 +211,14 @@ export class SendBuffer {
     socket.write(out.written());
     // Bytes that the kernel has accepted can be overwritten. Otherwise the socket still reads from this buffer.
     const isSent = socket.bufferedBytes === 0;
-    if (out.length === REPLY_START_BYTES + this.#extraXidBytes) this.#growthCount = 0;
+    if (out.length > KEPT_OUTPUT_BYTES) {
+      this.#smallWriteCount = 0;
+    } else if (
+      this.#growthCount > 0 &&
+      (++this.#smallWriteCount >= QUIET_WRITE_COUNT || out.length === REPLY_START_BYTES + this.#extraXidBytes)
+    ) {
+      this.#growthCount = 0;
+    }
     if (
       isSent &&
       out.bytes.length <= (this.#growthCount < BUSY_GROWTH_COUNT ? KEPT_OUTPUT_BYTES : REGROWN_OUTPUT_BYTES)
