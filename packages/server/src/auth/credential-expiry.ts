@@ -1,6 +1,6 @@
 import type { Id } from "@vivarium/core/protocol";
 import type { Clock, Timer } from "@vivarium/core/runtime";
-import type { AuthResult } from "../tree/index.ts";
+import { type AuthResult, PathMap } from "../tree/index.ts";
 
 /**
  * The longest delay between two expiry checks. It is limited because the wall clock can change and timers have a
@@ -10,7 +10,7 @@ const MAX_TIMER_MS = 60 * 60 * 1000;
 
 interface ConnectionExpiry {
   /** The expiry time of each identity. */
-  readonly untilMs: Map<string, number>;
+  readonly untilMs: PathMap<number>;
   timer: Timer | null;
 }
 
@@ -35,7 +35,7 @@ export class CredentialExpiry<Connection extends object> {
 
   track(connection: Connection, { ids, untilMs }: AuthResult): void {
     if (untilMs === undefined) return;
-    const expiry = this.#connections.getOrInsertComputed(connection, () => ({ untilMs: new Map(), timer: null }));
+    const expiry = this.#connections.getOrInsertComputed(connection, () => ({ untilMs: new PathMap(), timer: null }));
     for (const id of ids) expiry.untilMs.set(nameOf(id), Math.max(untilMs, expiry.untilMs.get(nameOf(id)) ?? 0));
     this.#scheduleExpiry(connection, expiry);
   }
@@ -49,7 +49,8 @@ export class CredentialExpiry<Connection extends object> {
   #scheduleExpiry(connection: Connection, expiry: ConnectionExpiry): void {
     const { clock, onExpired } = this.#options;
     expiry.timer?.cancel();
-    const leftMs = [...expiry.untilMs.values()].reduce((a, b) => Math.min(a, b), Infinity) - clock.wallMs();
+    const leftMs =
+      [...expiry.untilMs].reduce((first, [, untilMs]) => Math.min(first, untilMs), Infinity) - clock.wallMs();
     if (leftMs <= 0) return onExpired(connection);
     const waitMs = Math.min(leftMs, MAX_TIMER_MS);
     expiry.timer = clock.setTimer(waitMs, () => this.#scheduleExpiry(connection, expiry), { background: true });

@@ -2,7 +2,7 @@ import { type BorrowedBytes, type BorrowedReader, Reader, utf8Read, type Writer 
 import { ErrorCode, ExtendedOp, OpCode, readPartResult, type TxnBody } from "@vivarium/core/protocol";
 import { Distribution, type ServerStats } from "../metrics/index.ts";
 import type { Read } from "../requests/index.ts";
-import { pathsOf, truncatedCopy } from "./request-hook.ts";
+import { MAX_KEPT_CHARS, pathsOf, truncatedCopy } from "./request-hook.ts";
 
 const STAT_BYTES = 68;
 const SIZE_BYTES = 4;
@@ -114,7 +114,7 @@ export class NamespaceBytes {
   #find(sums: Sums, path: string): CachedNamespace {
     const end = path.indexOf("/", 1);
     const root = end === -1 ? path : path.slice(0, end);
-    const name = root.slice(1);
+    const name = root.slice(1, 1 + MAX_KEPT_CHARS);
     return name === "" ? NONE : { sums, root, sum: sums.get(name) ?? this.#addNamespace(sums, name) };
   }
 

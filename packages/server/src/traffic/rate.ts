@@ -1,8 +1,9 @@
+import { hash } from "node:crypto";
 import { ExtendedOp, parentPath } from "@vivarium/core/protocol";
 import type { RateRule } from "../config/index.ts";
 import type { ClientConnection } from "../connections/index.ts";
 import { isWrite } from "../requests/index.ts";
-import { identityOf, nameOf, type PathOperation } from "./request-hook.ts";
+import { identityOf, MAX_KEPT_CHARS, nameOf, type PathOperation } from "./request-hook.ts";
 
 const BURST_MS = 1000;
 
@@ -72,6 +73,9 @@ function accountFor(identityPattern: RateRule["identity"], connection: ClientCon
     identityPattern === "*"
       ? identityOf(connection)
       : connection.authInfo.find((id) => identityPattern === `${id.scheme}:*` || identityPattern === nameOf(id));
+  if (identity === undefined) return undefined;
   // Include the password hash: any client can claim to be digest:bob, and must not use up Bob's rate.
-  return identity && `${identity.scheme}:${identity.id}`;
+  const account = `${identity.scheme}:${identity.id}`;
+  // A long name must not be the key of a Map. It is shortened once, whereas a PathMap would hash it for every request.
+  return account.length > MAX_KEPT_CHARS ? hash("sha256", account) : account;
 }

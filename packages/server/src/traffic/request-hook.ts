@@ -95,7 +95,8 @@ export function nameOf({ scheme, id }: Id): string {
   return `${scheme}:${scheme === "digest" ? id?.split(":", 1)[0] : id}`;
 }
 
-const MAX_KEPT_CHARS = 256;
+/** The length to which {@link truncatedCopy} truncates. */
+export const MAX_KEPT_CHARS = 256;
 
 /**
  * Truncates and copies client-supplied text for storage. A V8 slice would keep the original string, up to a megabyte,

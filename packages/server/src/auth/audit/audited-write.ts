@@ -20,7 +20,7 @@ import {
   SetACLRequest,
   SetDataRequest,
 } from "@vivarium/core/protocol";
-import type { TxnResult } from "../../tree/index.ts";
+import { PathMap, type TxnResult } from "../../tree/index.ts";
 import type { AuditEvent } from "./audit-event.ts";
 
 /** A write in flight, with the identities that its client had when it arrived. */
@@ -33,7 +33,7 @@ export interface AuditedRequest {
 /** The audit fields that are known before the result. */
 export interface AuditedWrite extends Pick<AuditEvent, "operation" | "znode" | "znodeType" | "acl"> {
   /** For a write that is logged as a multi: the requested node type of each create, by path. */
-  readonly types?: ReadonlyMap<string, string>;
+  readonly types?: PathMap<string>;
 }
 
 const typeNames = new Map(Object.entries(CreateMode).map(([name, mode]) => [mode as number, name.toLowerCase()]));
@@ -70,7 +70,7 @@ function read(type: number, reader: BorrowedReader): AuditedWrite | undefined {
       return { ...auditedCreate(request), operation: "createIfNotExists", types: typesIn([{ type, ...request }]) };
     }
     case ExtendedOp.removeRecursive:
-      return { operation: opName(type), znode: reader.ustring(), types: new Map() };
+      return { operation: opName(type), znode: reader.ustring(), types: new PathMap() };
     case OpCode.reconfig:
       return { operation: "reconfig" };
     default:
@@ -89,8 +89,8 @@ function aclText({ perms, id }: ACL): string {
 }
 
 /** Returns the node type of each create in a multi. TTL nodes are omitted, as in Apache ZooKeeper. */
-function typesIn(ops: readonly MultiOp[]): Map<string, string> {
-  const types = new Map<string, string>();
+function typesIn(ops: readonly MultiOp[]): PathMap<string> {
+  const types = new PathMap<string>();
   for (const op of ops) {
     if (!("flags" in op) || op.type === OpCode.createTTL) continue;
     types.set(op.path, typeNames.get(op.flags) ?? "");

@@ -5,6 +5,7 @@
 import { OpCode, type Txn, type Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { listLogs, scanLogFile, withFile } from "../../storage/index.ts";
+import { PathMap } from "../../tree/index.ts";
 import { recordOf } from "./read-log.ts";
 import { isBelow } from "./selection.ts";
 
@@ -29,7 +30,7 @@ interface OpenSeries {
   ancestor: string | undefined;
   lastMs: number;
   /** The ancestors of the nodes that were deleted up to the restore point. */
-  readonly ancestors: Set<string>;
+  readonly ancestors: PathMap<true>;
 }
 
 /** Follows the transactions in order. */
@@ -70,12 +71,15 @@ export class DeleteSeriesFinder {
     // The server deletes an empty container by itself, which can happen at any step of a recursive delete.
     if (isOtherWrite && body.type !== OpCode.deleteContainer) this.#found = undefined;
     if (deleted.length === 0) return true;
-    series ??= { session, before, count: 0, ancestor: undefined, lastMs: time, ancestors: new Set() };
+    series ??= { session, before, count: 0, ancestor: undefined, lastMs: time, ancestors: new PathMap() };
     series.count += deleted.length;
     series.lastMs = time;
     for (const path of deleted) {
-      for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1))
-        series.ancestors.add(path.slice(0, end));
+      for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1)) {
+        const ancestor = path.slice(0, end);
+        if (series.ancestors.get(ancestor)) break;
+        series.ancestors.set(ancestor, true);
+      }
     }
     this.#open.set(session, series);
     this.#found = series;
@@ -85,7 +89,7 @@ export class DeleteSeriesFinder {
   #continue(series: OpenSeries | undefined, deleted: readonly string[], timeMs: number): boolean {
     if (series !== undefined && deleted.length > 0) {
       series.lastMs = timeMs;
-      series.ancestor = deleted.find((path) => series.ancestors.has(path));
+      series.ancestor = deleted.find((path) => series.ancestors.get(path));
       if (series.ancestor !== undefined) {
         this.#found = series;
         return false;

@@ -1,5 +1,6 @@
 import type { SnapshotNode } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
+import { PathMap } from "../../tree/index.ts";
 import { isBelow } from "../logs/selection.ts";
 import { pathOf, readNodes, type SnapshotInfo } from "./read-nodes.ts";
 
@@ -32,7 +33,7 @@ export interface Summary {
 }
 
 export async function summarize({ disk, path, top = "/", depth }: SummaryOptions): Promise<Summary> {
-  const sums = new Map<string, SubtreeTotals>();
+  const sums = new PathMap<SubtreeTotals>();
   const keep = (node: SnapshotNode): undefined => {
     const nodePath = pathOf(node);
     if (!isBelow(nodePath, top)) return;
@@ -40,7 +41,8 @@ export async function summarize({ disk, path, top = "/", depth }: SummaryOptions
     let level = 0;
     for (let end = top === "/" ? 1 : top.length; level <= depth; level++) {
       const ancestor = nodePath.slice(0, end);
-      const sum = sums.getOrInsert(ancestor, { path: ancestor, nodes: 0, dataBytes: 0, children: 0 });
+      const sum = sums.get(ancestor) ?? { path: ancestor, nodes: 0, dataBytes: 0, children: 0 };
+      if (sum.nodes === 0) sums.set(ancestor, sum);
       sum.nodes++;
       sum.dataBytes += dataBytes;
       if (end >= nodePath.length) break;
@@ -50,6 +52,6 @@ export async function summarize({ disk, path, top = "/", depth }: SummaryOptions
     }
   };
   const info = (await readNodes({ disk, path, keep }).next()).value as SnapshotInfo;
-  const subtrees = [...sums.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
+  const subtrees = Array.from(sums, ([, sum]) => sum).sort((a, b) => (a.path < b.path ? -1 : 1));
   return { info, subtrees };
 }

@@ -20,7 +20,7 @@ const NO_DATA = new Uint8Array(0);
  * @see ProviderRegistry, PrepRequestProcessor.fixupACL, ZooKeeperServer.checkACL
  */
 export class AuthRegistry {
-  readonly #providers = new Map<string, AuthProvider>();
+  readonly #providers = new PathMap<AuthProvider>();
   readonly #skipAcl: boolean;
   readonly #grants = new Grants(this.#providers);
 

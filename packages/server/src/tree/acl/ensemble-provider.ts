@@ -12,11 +12,11 @@ export type NameCheck = "success" | "fail" | "skip";
 export class EnsembleProvider implements AuthProvider {
   readonly scheme = "ensemble";
   readonly isAuthenticated = false;
-  readonly #names: ReadonlySet<string>;
+  readonly #names: readonly string[];
 
   /** @param names the names of this ensemble (`zookeeper.ensembleAuthName`). If empty, every client is accepted. */
   constructor(names: Iterable<string>) {
-    this.#names = new Set(names);
+    this.#names = [...names];
   }
 
   shouldDisconnect(auth: Uint8Array): boolean {
@@ -25,8 +25,8 @@ export class EnsembleProvider implements AuthProvider {
 
   /** Compares the client's name with this ensemble's. The check is skipped if either has none. */
   check(auth: Uint8Array): NameCheck {
-    if (auth.length === 0 || this.#names.size === 0) return "skip";
-    return this.#names.has(utf8Read(auth, 0, auth.length)) ? "success" : "fail";
+    if (auth.length === 0 || this.#names.length === 0) return "skip";
+    return this.#names.includes(utf8Read(auth, 0, auth.length)) ? "success" : "fail";
   }
 
   authenticate(): AuthId[] {

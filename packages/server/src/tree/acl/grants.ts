@@ -42,12 +42,12 @@ interface CallerCache {
  * Invariants: both lists are immutable, providers are deterministic, and the caches are bounded.
  */
 export class Grants {
-  readonly #providers: ReadonlyMap<string, RegisteredProvider>;
+  readonly #providers: Pick<PathMap<RegisteredProvider>, "get">;
   readonly #ofLongAcls = new WeakMap<readonly ACL[], Index>();
   #callers = new WeakMap<readonly Id[], CallerCache>();
   #resultCount = 0;
 
-  constructor(providers: ReadonlyMap<string, RegisteredProvider>) {
+  constructor(providers: Pick<PathMap<RegisteredProvider>, "get">) {
     this.#providers = providers;
   }
 

@@ -1,5 +1,6 @@
 import { type BorrowedBytes, utf8Read } from "@vivarium/core/jute";
 import { type ACL, type Id, Perms, pathProblem, permsOf } from "@vivarium/core/protocol";
+import { PathMap } from "../maps/path-map.ts";
 
 /** One path of a role. */
 export interface Rule {
@@ -17,7 +18,7 @@ interface Branch {
   /** Rules for this node alone (`here`), and for this node and its descendants (`below`). */
   readonly here: Rule[];
   readonly below: Rule[];
-  readonly named: Map<string, Branch>;
+  readonly named: PathMap<Branch>;
   /** Wildcard segments, with the text before and after the `*`. */
   readonly wildcards: { readonly start: string; readonly end: string; readonly branch: Branch }[];
 }
@@ -83,7 +84,7 @@ export class RolesError extends Error {
 }
 
 function newBranch(): Branch {
-  return { here: [], below: [], named: new Map(), wildcards: [] };
+  return { here: [], below: [], named: new PathMap(), wildcards: [] };
 }
 
 /**
@@ -97,7 +98,9 @@ function namesOf(path: string): string[] {
 function childOf({ named, wildcards }: Branch, name: string): Branch {
   const star = name.indexOf("*");
   if (star === -1) {
-    return named.getOrInsertComputed(name, newBranch);
+    const child = named.get(name) ?? newBranch();
+    named.set(name, child);
+    return child;
   }
   const [start, end] = [name.slice(0, star), name.slice(star + 1)];
   const existing = wildcards.find((wildcard) => wildcard.start === start && wildcard.end === end);
