@@ -301,14 +301,14 @@ async function setUpWaiting(limits: Partial<HandshakeLimits>) {
   return { ...fixture, send, connect, served };
 }
 
-test("waiting connections start when a slot is free: the addresses in turn, each with its newest first", async () => {
+test("waiting connections start when a slot is free: the addresses in turn", async () => {
   const { stage, connect, send, served, problems } = await setUpWaiting({ maxHandshakes: 1 });
   const first = await connect("10.0.0.7", ANSWERED);
   const waiting = [];
   for (const host of ["10.0.0.8", "10.0.0.8", "10.0.0.9"]) waiting.push(await connect(host, DONE));
   assert.deepEqual([served(), stage.size], [[], 4]);
   await send(first, DONE);
-  const expected = [first, waiting[1], waiting[2], waiting[0]].map((client) => client?.connection.localPort);
+  const expected = [first, waiting[0], waiting[2], waiting[1]].map((client) => client?.connection.localPort);
   assert.deepEqual([served(), stage.size, problems()], [expected, 0, []]);
 });
 
@@ -430,7 +430,8 @@ test("a connection that newer ones keep overtaking is closed at its deadline", a
   const { clock, connect, send, problems } = await setUpWaiting({ maxHandshakes: 1 });
   let running = await connect("10.0.0.9", ANSWERED);
   await connect("10.0.0.9", DONE);
-  for (let second = 0; second < 15; second++) {
+  await clock.run(1000);
+  for (let second = 1; second < 15; second++) {
     const next = await connect("10.0.0.9", ANSWERED);
     await send(running, DONE);
     running = next;

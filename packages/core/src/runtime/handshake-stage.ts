@@ -3,9 +3,10 @@ import { reportHandshakeException, runConfinedHandshake } from "./confined-hands
 import { FairPool, find } from "./fair-pool.ts";
 import type { Handshake } from "./handshake.ts";
 import { HandshakeProgress } from "./handshake-progress.ts";
+import { clientKeyOf } from "./http-client-key.ts";
 import type { LogThrottle } from "./log/index.ts";
 import type { Connection } from "./network.ts";
-import { WaitingConnections } from "./waiting-connections.ts";
+import { NewestFirstQueue } from "./newest-first-queue.ts";
 
 export interface HandshakeLimits {
   /** The maximum number of concurrent handshakes on accepted connections. 0 or less means no limit. */
@@ -88,11 +89,12 @@ export class HandshakeStage implements Handshake {
   readonly #accepted = new Set<Accepted>();
   readonly #perAddress = new Map<string, number>();
   readonly #running = new FairPool<Accepted>();
-  readonly #waiting = new WaitingConnections<Accepted>();
+  readonly #waiting: NewestFirstQueue<Accepted>;
   #evictionTimer: Timer | null = null;
 
   constructor(options: HandshakeStageOptions) {
     this.#options = options;
+    this.#waiting = new NewestFirstQueue(options.clock);
   }
 
   /** The number of accepted connections with a handshake in progress, or that wait for one. */
@@ -183,9 +185,9 @@ export class HandshakeStage implements Handshake {
     accepted.timer = this.#setTimer(waitMs, () =>
       this.#refuse(accepted, `its handshake could not start within ${waitMs} ms${advice(settingNames?.all)}`),
     );
-    this.#waiting.add(accepted);
+    this.#waiting.add(clientKeyOf(accepted.address), accepted);
     this.#startWaiting();
-    const surplus = this.#waiting.size > maxWaiting ? this.#waiting.oldestOfLargestClient() : undefined;
+    const surplus = this.#waiting.size > maxWaiting ? this.#waiting.oldestOfLargestAddress() : undefined;
     if (surplus === undefined) return;
     this.#refuse(surplus, `${maxWaiting} connections already wait for their handshakes${advice(settingNames?.all)}`);
   }
@@ -193,7 +195,7 @@ export class HandshakeStage implements Handshake {
   /** Gives free slots, and those of slow handshakes, to waiting connections. */
   #startWaiting(): void {
     while (this.#waiting.size > 0) {
-      const next = this.#waiting.takeNext((address) => this.#hasSlotFor(address));
+      const next = this.#waiting.shift((address) => this.#hasSlotFor(address));
       if (next !== undefined) this.#giveSlot(next);
       else if (!this.#evict() && !this.#reassignSlot()) {
         this.#evictionTimer ??= this.#setTimer(EVICTION_INTERVAL_MS, () => {
@@ -217,7 +219,7 @@ export class HandshakeStage implements Handshake {
     const largest = this.#running.largestClient(isSlow);
     const victim = largest.size > 1 ? find(largest, isSlow) : undefined;
     if (victim === undefined) return false;
-    const next = this.#waiting.takeNext((address) => this.#running.countOf(address) === 0);
+    const next = this.#waiting.shift((address) => this.#running.countOf(address) === 0);
     if (next === undefined) return false;
     this.#remove(victim);
     this.#giveSlot(next);
@@ -284,7 +286,7 @@ export class HandshakeStage implements Handshake {
     const { address, timer } = accepted;
     timer?.cancel();
     this.#running.delete(accepted);
-    if (accepted.slot !== null) this.#waiting.delete(accepted);
+    if (accepted.slot !== null) this.#waiting.delete(clientKeyOf(address), accepted);
     const remainingCount = (this.#perAddress.get(address) ?? 1) - 1;
     if (remainingCount === 0) this.#perAddress.delete(address);
     else this.#perAddress.set(address, remainingCount);

@@ -76,6 +76,7 @@ export {
   type StartTls,
   startTls,
 } from "./network.ts";
+export { NewestFirstQueue } from "./newest-first-queue.ts";
 export { NodeClock } from "./node-clock.ts";
 export { holderOf, LOCK_FILE } from "./node-directory-lock.ts";
 export { NodeDisk } from "./node-disk.ts";

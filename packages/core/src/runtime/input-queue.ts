@@ -1,5 +1,6 @@
 import { RoundRobinQueue, unreachable } from "../base/index.ts";
 import type { Clock } from "./clock.ts";
+import type { NewestFirstQueue } from "./newest-first-queue.ts";
 import { nextTurn } from "./system-timers.ts";
 
 /** Milliseconds per event-loop turn for input that has just arrived, and as many again for input that has waited. */
@@ -31,6 +32,8 @@ export interface RestOptions {
 /** Processes a bounded part of one connection's input. */
 export type InputStep = () => void;
 
+type WaitingSteps = RoundRobinQueue<InputStep> | NewestFirstQueue<InputStep>;
+
 /**
  * Limits the time that one event-loop turn spends on the input of a port. Node.js reads up to 2 MiB from every socket
  * before it runs a timer, so without a limit, clients could delay a leader's heartbeats until it is replaced.
@@ -45,7 +48,7 @@ export type InputStep = () => void;
 export class InputQueue {
   readonly #clock: Pick<Clock, "defer" | "monotonicMs" | "setTimer">;
   readonly #rests: RestOptions | undefined;
-  readonly #steps = new RoundRobinQueue<InputStep>();
+  readonly #steps: WaitingSteps;
   /** The steps that go before all others. */
   readonly #firstSteps = new Set<InputStep>();
   #length = 0;
@@ -56,8 +59,14 @@ export class InputQueue {
   #restUntilMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
 
-  constructor(clock: Pick<Clock, "defer" | "monotonicMs" | "setTimer">, rests?: RestOptions) {
+  /** @param steps an empty queue, which decides the order of the waiting steps */
+  constructor(
+    clock: Pick<Clock, "defer" | "monotonicMs" | "setTimer">,
+    rests?: RestOptions,
+    steps: WaitingSteps = new RoundRobinQueue(),
+  ) {
     this.#clock = clock;
+    this.#steps = steps;
     this.#rests = rests;
   }
 
@@ -78,7 +87,7 @@ export class InputQueue {
     return true;
   }
 
-  /** Runs the step in a later turn, after the earlier steps of its address. Has no effect if it is already waiting. */
+  /** Runs the step in a later turn. Has no effect if it is already waiting. */
   push(address: string, step: InputStep): void {
     const earlierCount = this.#steps.countOf(address);
     this.#steps.add(address, step);

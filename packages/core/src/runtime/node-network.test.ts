@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -144,3 +145,18 @@ test(
     assert.ok(sentBytes > 0 && sentBytes < size, `${sentBytes} bytes`);
   },
 );
+
+test("a connection that was reset before it was accepted is not served", {
+  skip: process.platform !== "linux",
+}, async (t) => {
+  const received = Promise.withResolvers<string>();
+  const listener = await new NodeNetwork().listen({ host: "127.0.0.1", port: 0, zeroCopyReads: true }, (connection) => {
+    connection.onData = (chunk) => received.resolve(Buffer.from(chunk).toString());
+  });
+  t.after(() => listener.close());
+  // This process accepts nothing while it waits for the other.
+  const script = `const socket = net.connect(${listener.port}, "127.0.0.1", () => socket.write("stale", () => socket.resetAndDestroy()))`;
+  execFileSync(process.execPath, ["--eval", script]);
+  connect(listener.port, "127.0.0.1").end("fresh");
+  assert.equal(await received.promise, "fresh");
+});

@@ -54,6 +54,8 @@ export class NodeNetwork implements Network {
       { allowHalfOpen: true, noDelay: true, keepAlive, pauseOnConnect: isZeroCopy },
       (socket) => {
         acceptPriority.recordAccept();
+        // The peer has reset the connection while it waited to be accepted. Its data would still be readable.
+        if (socket.remoteAddress === undefined) return void socket.destroy();
         if (usesSpareDescriptor(socket, lastDescriptor)) return onError(refuseForLackOfDescriptors(socket));
         const connection = isZeroCopy ? acceptZeroCopy(socket, poll) : new NodeConnection(socket);
         onConnection(pacing === null ? connection : new PacedConnection(connection, pacing));

@@ -2,7 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
-import { InputQueue, javaScriptRuntime, NodeClock, type Rest } from "@vivarium/core/runtime";
+import { InputQueue, javaScriptRuntime, NewestFirstQueue, NodeClock, type Rest } from "@vivarium/core/runtime";
 import { allowsRole } from "./certificate-checks.ts";
 import { isSameAuthority } from "./certificate-path.ts";
 import { ChainFilter } from "./chain-filter.ts";
@@ -68,7 +68,7 @@ function cpuMs(): number {
 }
 
 function handshakeQueue(long: Rest = { untilMs: 0 }): InputQueue {
-  return new InputQueue(systemClock, { long, short: restOfAllHandshakes, cpuMs });
+  return new InputQueue(systemClock, { long, short: restOfAllHandshakes, cpuMs }, new NewestFirstQueue(systemClock));
 }
 
 /**

@@ -39,3 +39,29 @@ test("after a handshake has taken much CPU time, the next one waits while the ev
   frozenMs = undefined;
   while (started < 2) await nextTurn();
 });
+
+for (const [waitMs, expected] of [
+  [900, ["oldest", "middle", "newest"]],
+  [1100, ["newest", "middle", "oldest"]],
+] as const) {
+  test(`of ClientHellos that have waited for ${waitMs} ms, the ${expected[0]} is answered first`, async (t) => {
+    const config = configOf(clientSettings);
+    const { secureClients, close } = await openHandshakes({ config, clock: new VirtualClock(), logger: silentLogger });
+    t.after(close);
+    // This is after any rest that an earlier test has started.
+    let nowMs = performance.now() + 1000;
+    t.mock.method(performance, "now", () => nowMs);
+    const answered = [];
+    for (const name of ["oldest", "middle", "newest"]) {
+      const socket = new Socket();
+      t.after(() => socket.destroy());
+      socket.write = () => answered.push(name) > 0;
+      const connection = new FakeConnection({ startTls: ({ wrap }) => void wrap(socket, noop, noop) });
+      secureClients.accept(connection, noop);
+      connection.onData(INVALID_HELLO);
+    }
+    nowMs += waitMs;
+    while (answered.length < 3) await nextTurn();
+    assert.deepEqual(answered, expected);
+  });
+}
