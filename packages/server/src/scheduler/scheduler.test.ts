@@ -109,3 +109,22 @@ for (const { title, jobs = {}, tasks, turns } of SHARING) {
     assert.equal(steps.trim(), turns);
   });
 }
+
+test("a backlog gets as much time as the rest of the turn has taken, between 6 and 50 ms", () => {
+  const { clock, scheduler } = setup();
+  const stepCounts = [0, 0, 0, 0, 0];
+  let turn = -1;
+  const doOtherWork = () => {
+    clock.workedMs += [100, 1, 20, 500, 1][++turn] ?? 0;
+    if (turn < stepCounts.length) clock.defer(doOtherWork);
+  };
+  clock.defer(doOtherWork);
+  const task = scheduler.task(() => {
+    clock.workedMs++;
+    if (turn < stepCounts.length) stepCounts[turn]++;
+    return turn < stepCounts.length;
+  });
+  task.schedule();
+  clock.advance(0);
+  assert.deepEqual(stepCounts, [6, 6, 20, 50, 6]);
+});

@@ -5,6 +5,8 @@ import type { Clock } from "@vivarium/core/runtime";
 const NEW_WORK_MS = 4;
 /** Milliseconds per turn for all deferred work together. */
 const DEFERRED_WORK_MS = 6;
+/** Work that an earlier turn has left unfinished gets as much time as it has waited, up to this limit. */
+const MAX_DEFERRED_WORK_MS = 50;
 /** After this many milliseconds of work, a callback is scheduled to detect the end of the turn. */
 const TURN_TRACKING_THRESHOLD_MS = 1;
 
@@ -21,7 +23,8 @@ export interface Task {
  *   deferred work:   task.schedule ─► ... ─► step, step, ...        the waiting tasks share the time equally
  *
  * Every waiting task gets its share of each turn, even if a task before it has overrun. Time that a task does not use
- * goes to the tasks after it.
+ * goes to the tasks after it. A backlog gets up to half of a long turn, because it includes the commits and replies that
+ * all clients wait for. With a fixed share, sockets and handshakes would crowd them out until those clients time out.
  *
  * Node.js does not signal the end of a turn. Once a turn has done significant work, a deferred callback marks its end.
  * Until then all elapsed time counts, including socket reads. Quiet turns schedule nothing.
@@ -47,6 +50,8 @@ export class Scheduler {
   #deadlineMs = 0;
   /** When the time for all tasks of this turn ends. With an integer initial value, V8 allocates a number per turn. */
   #tasksEndMs = Number.NEGATIVE_INFINITY;
+  /** When the last turn ended with tasks that are still waiting. Infinite if it did not. */
+  #backlogSinceMs = Number.POSITIVE_INFINITY;
   /** The time that new work has used since the last detected end of a turn. */
   #usedMs = 0;
   /** True in a busy turn and while tasks run. `begin` and `end` then leave the deadline as it is. */
@@ -127,10 +132,14 @@ export class Scheduler {
     const count = this.#waiting.length;
     for (let index = 0; index < count; index++) {
       const nowMs = this.#clock.monotonicMs();
-      if (index === 0) this.#tasksEndMs = nowMs + DEFERRED_WORK_MS;
+      if (index === 0) {
+        const waitedMs = Math.min(nowMs - this.#backlogSinceMs, MAX_DEFERRED_WORK_MS);
+        this.#tasksEndMs = nowMs + Math.max(DEFERRED_WORK_MS, waitedMs);
+      }
       this.#deadlineMs = nowMs + Math.max(DEFERRED_WORK_MS / count, (this.#tasksEndMs - nowMs) / (count - index));
       this.#waiting.shift()?.();
     }
+    this.#backlogSinceMs = this.#waiting.length > 0 ? this.#clock.monotonicMs() : Number.POSITIVE_INFINITY;
     this.#isDeadlineFixed = false;
     this.#usedMs = 0;
   };
