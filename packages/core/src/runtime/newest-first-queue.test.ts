@@ -60,8 +60,8 @@ function usefulShare(addressCount: number, open: typeof setUp<{ address: string;
 }
 
 for (const addressCount of [1, 30, 500, 3000, 9000]) {
-  test(`in an overload from ${addressCount} addresses, clients are served long before they give up`, () => {
-    assert.ok(usefulShare(addressCount, setUp) > 0.95);
+  test(`in an overload from ${addressCount} addresses, most clients are served long before they give up`, () => {
+    assert.ok(usefulShare(addressCount, setUp) > 0.8);
     assert.equal(
       usefulShare(addressCount, () => ({ ...setUp(), queue: new RoundRobinQueue() })),
       0,
@@ -80,3 +80,22 @@ test("an address that never stops adding gets no more than half of the turns fro
   }
   assert.equal(honestCount, 1000);
 });
+
+for (const [about, addressOf] of [
+  ["one address", () => "proxy"],
+  ["many addresses", String],
+] as const) {
+  test(`in a long queue, clients of ${about} that return at once do not starve the others`, () => {
+    const { clock, queue } = setUp<number>();
+    const starving = new Set(Array(200).keys());
+    for (const client of starving) queue.add(addressOf(client), client);
+    clock.nowMs += 2000;
+    for (let client = 200; client < 250; client++) queue.add(addressOf(client), client);
+    for (let turn = 0; turn < 8 * 200; turn++, clock.nowMs += STEP_MS) {
+      const client = queue.shift();
+      starving.delete(client);
+      queue.add(addressOf(client), client);
+    }
+    assert.deepEqual(starving, new Set());
+  });
+}

@@ -2,6 +2,8 @@ import type { Clock } from "./clock.ts";
 
 /** An item or an address that has waited this long is overdue. */
 const OVERDUE_MS = 1000;
+/** At least one in this many turns goes to those that have waited longest, so that no stream of newcomers starves them. */
+const FAIR_TURN_INTERVAL = 8;
 
 /**
  * A queue for clients that give up after a time. If more arrive than can be served, a queue that serves the oldest first
@@ -15,6 +17,8 @@ export class NewestFirstQueue<Item> {
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** The items of each address, oldest first. No list is empty. */
   readonly #byAddress = new Map<string, Item[]>();
+  /** How many turns each of those addresses has had. */
+  readonly #turnCounts = new Map<string, number>();
   readonly #addedMs = new Map<Item, number>();
   /** Since when each address that is not overdue waits for its turn, longest first. */
   readonly #waitingSinceMs = new Map<string, number>();
@@ -50,6 +54,7 @@ export class NewestFirstQueue<Item> {
     this.#addedMs.delete(item);
     if (items.length > 0) return true;
     this.#byAddress.delete(address);
+    this.#turnCounts.delete(address);
     this.#endWait(address);
     return true;
   }
@@ -62,14 +67,16 @@ export class NewestFirstQueue<Item> {
     this.#markOverdue();
     const nextInTurn = () => this.#waitingSinceMs.keys().find(isEligible);
     const nextOverdue = () => this.#overdue.values().find(isEligible);
-    const hasRoundEnded = this.#turnsSinceOverdue >= this.#waitingSinceMs.size;
+    const hasRoundEnded = this.#turnsSinceOverdue >= Math.min(this.#waitingSinceMs.size, FAIR_TURN_INTERVAL - 1);
     const address = hasRoundEnded ? (nextOverdue() ?? nextInTurn()) : (nextInTurn() ?? nextOverdue());
     if (address === undefined) return undefined;
     const isOverdue = this.#overdue.has(address);
     this.#turnsSinceOverdue = isOverdue ? 0 : this.#turnsSinceOverdue + 1;
     const items = this.#byAddress.get(address) as Item[];
     const longestWaitMs = this.#clock.monotonicMs() - (this.#addedMs.get(items[0] as Item) as number);
-    const item = items.at(longestWaitMs < OVERDUE_MS ? 0 : -1) as Item;
+    const turnCount = (this.#turnCounts.get(address) ?? 0) + 1;
+    this.#turnCounts.set(address, turnCount);
+    const item = items.at(longestWaitMs < OVERDUE_MS || turnCount % FAIR_TURN_INTERVAL === 0 ? 0 : -1) as Item;
     this.#endWait(address);
     if (isOverdue) this.#overdue.add(address);
     else this.#waitingSinceMs.set(address, this.#clock.monotonicMs());

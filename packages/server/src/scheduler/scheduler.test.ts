@@ -110,7 +110,7 @@ for (const { title, jobs = {}, tasks, turns } of SHARING) {
   });
 }
 
-test("a backlog gets as much time as the rest of the turn has taken, between 6 and 50 ms", () => {
+test("a backlog gets as much time as the rest of the turn has taken, between 6 and 25 ms", () => {
   const { clock, scheduler } = setup();
   const stepCounts = [0, 0, 0, 0, 0];
   let turn = -1;
@@ -126,5 +126,5 @@ test("a backlog gets as much time as the rest of the turn has taken, between 6 a
   });
   task.schedule();
   clock.advance(0);
-  assert.deepEqual(stepCounts, [6, 6, 20, 50, 6]);
+  assert.deepEqual(stepCounts, [6, 6, 20, 25, 6]);
 });

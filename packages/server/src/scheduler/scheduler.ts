@@ -6,7 +6,7 @@ const NEW_WORK_MS = 4;
 /** Milliseconds per turn for all deferred work together. */
 const DEFERRED_WORK_MS = 6;
 /** Work that an earlier turn has left unfinished gets as much time as it has waited, up to this limit. */
-const MAX_DEFERRED_WORK_MS = 50;
+const MAX_DEFERRED_WORK_MS = 25;
 /** After this many milliseconds of work, a callback is scheduled to detect the end of the turn. */
 const TURN_TRACKING_THRESHOLD_MS = 1;
 

@@ -35,8 +35,8 @@ import { LearnerSessions, type Revalidation } from "./learner-sessions.ts";
 import { ObserverPort } from "./observer-port.ts";
 
 /**
- * The time after which a turn stops logging the leader's transactions. It is far above the scheduler's budget, which this
- * server's clients can use up: they must not be able to slow down replication.
+ * The time after which a turn stops logging the leader's transactions. It is twice the scheduler's largest budget, which this
+ * server's clients can use up: they must not be able to hold up replication.
  */
 const MAX_TURN_MS = 50;
 
