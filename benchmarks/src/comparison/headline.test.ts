@@ -35,10 +35,13 @@ for (const { key, title } of REASONS) {
   test(`the published results support the reason "${title}"`, () => assert.equal(winnerOf(key), "Vivarium"));
 }
 
-test("the published crowd has the 9,000 clients that the pages name", () => {
-  assert.deepEqual(mediansOf("crowd.clients"), [9000, 9000]);
+test("the published crowd supports what the performance page says about it", () => {
+  assert.deepEqual(mediansOf("crowd.rolling-restart.clients"), [9000, 9000]);
+  assert.deepEqual(mediansOf("crowd.rolling-restart.stops"), [9, 1]);
+  for (const row of ["disconnections", "expired", "unrecovered"])
+    assert.equal(mediansOf(`crowd.rolling-restart.${row}`)[0], 0, row);
 });
 
 test("Apache ZooKeeper wins a row of the README's table", () => {
-  assert.ok(["sequential.leader", "capacity.clients.512"].map(winnerOf).includes("Apache"));
+  assert.ok(["sequential.leader", "capacity.reading.512"].map(winnerOf).includes("Apache"));
 });

@@ -47,16 +47,16 @@ const README_HEADLINES: Headlines = [
   ],
   ["failover.hung.writing.median", "The leader hangs: the same pause"],
   [
-    // On two cores, the load generator determines the crowd's pauses and expiries, so they are not headlines.
-    "crowd.killed.disconnections",
-    "The leader is killed under a crowd of 9,000 TLS clients (1 GiB per server, `fastFailover`): disconnections from the other servers",
+    // A server that no client reaches reports no expiry, so the expired sessions would not compare the servers.
+    "crowd.rolling-restart.unrecovered",
+    "Rolling restarts under 9,000 TLS clients (1 GiB per server): clients that still cannot write after two minutes",
   ],
   ["ensemble.500.reads", "Reads of 1 KiB from 500 connections, one request in flight each"],
   ["ensemble.500.writes", "Writes from those connections"],
   ["ensemble.tls.99.reads", "Reads from 99 such connections, with mutual TLS"],
   ["ensemble.memory", "Memory of each server after a load, with a heap limit of 2 GB for Apache"],
   ["sequential.leader", "One write at a time, through the leader"],
-  ["capacity.clients.512", "Idle TLS clients that one server holds in 512 MiB, of 10,000"],
+  ["capacity.reading.512", "TLS clients that one server holds in 512 MiB, of 10,000, if each has read 100 kB"],
 ];
 
 /** A reason to switch, which rests on one metric. `page` is relative to docs/. */
