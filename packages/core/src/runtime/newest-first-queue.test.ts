@@ -31,17 +31,20 @@ test("in a short queue, clients of one address that return at once do not starve
   const counts = Array.from({ length: 50 }, () => 0);
   for (const client of counts.keys()) queue.add("proxy", client);
   for (; clock.nowMs < 10_000; clock.nowMs += STEP_MS) {
-    const client = queue.shift();
-    counts[client]++;
+    const client = queue.shift() as number;
+    counts[client] = (counts[client] as number) + 1;
     queue.add("proxy", client);
   }
   assert.deepEqual(new Set(counts), new Set([20]));
 });
 
+type Client = { address: string; arrivedMs: number };
+
 /** Four clients arrive for each one that is served. Returns the share of the last minute's work that was not too late. */
-function usefulShare(addressCount: number, open: typeof setUp<{ address: string; arrivedMs: number }>): number {
-  const { clock, queue } = open();
-  const arrivals = [];
+function usefulShare(addressCount: number, other?: RoundRobinQueue<Client>): number {
+  const { clock, queue: newestFirst } = setUp<Client>();
+  const queue = other ?? newestFirst;
+  const arrivals: Client[] = [];
   let [givenUpCount, usefulCount] = [0, 0];
   for (; clock.nowMs < 120_000; clock.nowMs += STEP_MS) {
     for (let count = 0; count < 4; count++) {
@@ -49,11 +52,11 @@ function usefulShare(addressCount: number, open: typeof setUp<{ address: string;
       arrivals.push(client);
       queue.add(client.address, client);
     }
-    while (arrivals[givenUpCount].arrivedMs <= clock.nowMs - PATIENCE_MS) {
-      const client = arrivals[givenUpCount++];
+    while ((arrivals[givenUpCount] as Client).arrivedMs <= clock.nowMs - PATIENCE_MS) {
+      const client = arrivals[givenUpCount++] as Client;
       queue.delete(client.address, client);
     }
-    const waitedMs = clock.nowMs - queue.shift().arrivedMs;
+    const waitedMs = clock.nowMs - (queue.shift() as Client).arrivedMs;
     if (clock.nowMs >= 60_000 && waitedMs < PATIENCE_MS / 4) usefulCount++;
   }
   return usefulCount / (60_000 / STEP_MS);
@@ -61,11 +64,8 @@ function usefulShare(addressCount: number, open: typeof setUp<{ address: string;
 
 for (const addressCount of [1, 30, 500, 3000, 9000]) {
   test(`in an overload from ${addressCount} addresses, most clients are served long before they give up`, () => {
-    assert.ok(usefulShare(addressCount, setUp) > 0.8);
-    assert.equal(
-      usefulShare(addressCount, () => ({ ...setUp(), queue: new RoundRobinQueue() })),
-      0,
-    );
+    assert.ok(usefulShare(addressCount) > 0.8);
+    assert.equal(usefulShare(addressCount, new RoundRobinQueue()), 0);
   });
 }
 
@@ -76,7 +76,7 @@ test("an address that never stops adding gets no more than half of the turns fro
   let honestCount = 0;
   for (let count = 0; count < 2000; count++, clock.nowMs += STEP_MS) {
     for (const name of "ab") queue.add("flood", `${name}${count}`);
-    if (queue.shift().startsWith("honest")) honestCount++;
+    if (queue.shift()?.startsWith("honest")) honestCount++;
   }
   assert.equal(honestCount, 1000);
 });
@@ -92,7 +92,7 @@ for (const [about, addressOf] of [
     clock.nowMs += 2000;
     for (let client = 200; client < 250; client++) queue.add(addressOf(client), client);
     for (let turn = 0; turn < 8 * 200; turn++, clock.nowMs += STEP_MS) {
-      const client = queue.shift();
+      const client = queue.shift() as number;
       starving.delete(client);
       queue.add(addressOf(client), client);
     }

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { networkInterfaces } from "node:os";
 import { test } from "node:test";
-import { needsPosix, slowSteps } from "@vivarium/test-support";
+import { needsLinux, needsPosix, slowSteps } from "@vivarium/test-support";
 import { type Connection, isWildcardAddress } from "./network.ts";
 import { NodeNetwork, NodeTlsNetwork } from "./node-network.ts";
 
@@ -146,17 +146,22 @@ test(
   },
 );
 
-test("a connection that was reset before it was accepted is not served", {
-  skip: process.platform !== "linux",
-}, async (t) => {
-  const received = Promise.withResolvers<string>();
-  const listener = await new NodeNetwork().listen({ host: "127.0.0.1", port: 0, zeroCopyReads: true }, (connection) => {
-    connection.onData = (chunk) => received.resolve(Buffer.from(chunk).toString());
-  });
-  t.after(() => listener.close());
-  // This process accepts nothing while it waits for the other.
-  const script = `const socket = net.connect(${listener.port}, "127.0.0.1", () => socket.write("stale", () => socket.resetAndDestroy()))`;
-  execFileSync(process.execPath, ["--eval", script]);
-  connect(listener.port, "127.0.0.1").end("fresh");
-  assert.equal(await received.promise, "fresh");
-});
+test(
+  "a connection that was reset before it was accepted is not served",
+  needsLinux("accepting a connection that was reset"),
+  async (t) => {
+    const received = Promise.withResolvers<string>();
+    const listener = await new NodeNetwork().listen(
+      { host: "127.0.0.1", port: 0, zeroCopyReads: true },
+      (connection) => {
+        connection.onData = (chunk) => received.resolve(Buffer.from(chunk).toString());
+      },
+    );
+    t.after(() => listener.close());
+    // This process accepts nothing while it waits for the other.
+    const script = `const socket = net.connect(${listener.port}, "127.0.0.1", () => socket.write("stale", () => socket.resetAndDestroy()))`;
+    execFileSync(process.execPath, ["--eval", script]);
+    connect(listener.port, "127.0.0.1").end("fresh");
+    assert.equal(await received.promise, "fresh");
+  },
+);

@@ -121,7 +121,7 @@ test("a backlog gets as much time as the rest of the turn has taken, between 6 a
   clock.defer(doOtherWork);
   const task = scheduler.task(() => {
     clock.workedMs++;
-    if (turn < stepCounts.length) stepCounts[turn]++;
+    if (turn < stepCounts.length) stepCounts[turn] = (stepCounts[turn] as number) + 1;
     return turn < stepCounts.length;
   });
   task.schedule();

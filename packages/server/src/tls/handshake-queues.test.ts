@@ -51,7 +51,7 @@ for (const [waitMs, expected] of [
     // This is after any rest that an earlier test has started.
     let nowMs = performance.now() + 1000;
     t.mock.method(performance, "now", () => nowMs);
-    const answered = [];
+    const answered: string[] = [];
     for (const name of ["oldest", "middle", "newest"]) {
       const socket = new Socket();
       t.after(() => socket.destroy());
