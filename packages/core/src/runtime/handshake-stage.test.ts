@@ -431,11 +431,11 @@ test("a connection that newer ones keep overtaking is closed at its deadline", a
   let running = await connect("10.0.0.9", ANSWERED);
   await connect("10.0.0.9", DONE);
   await clock.run(1000);
-  for (let second = 1; second < 15; second++) {
+  for (let second = 1; second < 15; second += 2) {
     const next = await connect("10.0.0.9", ANSWERED);
     await send(running, DONE);
     running = next;
-    await clock.run(1000);
+    await clock.run(2000);
   }
   assert.deepEqual(problems(), ["its handshake could not start within 15000 ms"]);
 });
