@@ -75,6 +75,19 @@ for (const burstBytes of [32, 65_536]) {
   });
 }
 
+test("a full pool frees only as many buffers of another size as a large buffer needs", () => {
+  const freed: number[] = [];
+  const pool = new BufferPool(1 << 20, (memory) => freed.push(memory.length));
+  for (const memory of Array.from({ length: 16 }, () => pool.acquire(65_536))) pool.release(memory);
+  const large = pool.acquire(131_072);
+  pool.release(large);
+  assert.deepEqual(freed, [65_536, 65_536]);
+  assert.ok(pool.acquire(131_072) === large);
+
+  pool.release(pool.acquire(2 << 20));
+  assert.deepEqual(freed.slice(2), [2 << 20], "a buffer that can never fit evicts nothing");
+});
+
 test("a buffer that exceeds the limit is freed, including that of an incomplete frame", () => {
   const freed: number[] = [];
   const pool = new BufferPool(50_000, (memory) => freed.push(memory.length));

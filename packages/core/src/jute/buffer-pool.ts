@@ -50,7 +50,7 @@ export class BufferPool {
     markFreed(memory);
     const size = memory.length;
     if (size < this.#minBytes || size !== pooledSize(size, this.#minBytes)) return;
-    if (size < MIN_POOLED_BYTES && !this.#hasSpaceFor(size)) this.#evictOtherSizes(size);
+    if (size <= this.limitBytes && !this.#hasSpaceFor(size)) this.#evictOtherSizes(size);
     if (!this.#hasSpaceFor(size)) return this.#discard(memory);
     this.#charge(size, 1);
     const sameSize = this.#bySize.get(size);
@@ -58,15 +58,17 @@ export class BufferPool {
     else sameSize.push(memory);
   }
 
-  /** Without this, one burst of another size would keep small buffers out of the pool for good. */
+  /** Without this, one burst of another size would keep this size out of the pool for good. */
   #evictOtherSizes(size: number): void {
-    const isSmallShareFull = this.#smallBytes + chargeOf(size) > this.limitBytes / 2;
+    const isSmallShareFull = size < MIN_POOLED_BYTES && this.#smallBytes + chargeOf(size) > this.limitBytes / 2;
     for (const [otherSize, buffers] of this.#bySize) {
       if (otherSize === size || (isSmallShareFull && otherSize >= MIN_POOLED_BYTES)) continue;
+      for (let memory = buffers.pop(); memory !== undefined; memory = buffers.pop()) {
+        this.#charge(otherSize, -1);
+        this.#discard(memory);
+        if (this.#hasSpaceFor(size)) return;
+      }
       this.#bySize.delete(otherSize);
-      this.#charge(otherSize, -buffers.length);
-      for (const memory of buffers) this.#discard(memory);
-      if (!isSmallShareFull && this.#hasSpaceFor(size)) return;
     }
   }
 
