@@ -88,6 +88,24 @@ test("a full pool frees only as many buffers of another size as a large buffer n
   assert.deepEqual(freed.slice(2), [2 << 20], "a buffer that can never fit evicts nothing");
 });
 
+test("two sizes that are in use evict the idle buffers of a burst, not each other", () => {
+  let freedCount = 0;
+  const pool = new BufferPool(1 << 20, () => freedCount++);
+  const use = (count: number, bytes: number): void => {
+    for (const memory of Array.from({ length: count }, () => pool.acquire(bytes))) pool.release(memory);
+  };
+  const useBoth = (): void => {
+    use(40, 8192);
+    use(20, 16_384);
+  };
+  useBoth();
+  use(10, 65_536);
+  for (let round = 0; round < 10; round++) useBoth();
+  freedCount = 0;
+  useBoth();
+  assert.equal(freedCount, 0);
+});
+
 test("a buffer that exceeds the limit is freed, including that of an incomplete frame", () => {
   const freed: number[] = [];
   const pool = new BufferPool(50_000, (memory) => freed.push(memory.length));

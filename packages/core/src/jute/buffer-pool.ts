@@ -60,6 +60,10 @@ export class BufferPool {
 
   /** Without this, one burst of another size would keep this size out of the pool for good. */
   #evictOtherSizes(size: number): void {
+    // Move this size to the end, so that two sizes in use do not evict each other while a third lies idle.
+    const sameSize = this.#bySize.get(size) ?? [];
+    this.#bySize.delete(size);
+    this.#bySize.set(size, sameSize);
     const isSmallShareFull = size < MIN_POOLED_BYTES && this.#smallBytes + chargeOf(size) > this.limitBytes / 2;
     for (const [otherSize, buffers] of this.#bySize) {
       if (otherSize === size || (isSmallShareFull && otherSize >= MIN_POOLED_BYTES)) continue;
