@@ -30,6 +30,7 @@ export * from "./resumption.ts";
 export * from "./session-password.ts";
 export * from "./snapshot.ts";
 export * from "./stat.ts";
+export * from "./tenant.ts";
 export * from "./trace-context.ts";
 export * from "./txn.ts";
 export * from "./watch.ts";
