@@ -34,6 +34,13 @@ export {
   retryInSession,
   SEND_ONCE,
 } from "./retry.ts";
+export {
+  type TenantServer,
+  type TenantsView,
+  type TenantsViewOptions,
+  type TenantView,
+  viewTenants,
+} from "./tenants-view.ts";
 export { withJson } from "./to-json.ts";
 export { allowCommit, chrootOf } from "./transaction.ts";
 export {
