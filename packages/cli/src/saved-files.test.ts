@@ -67,7 +67,7 @@ test("roles and credentials may have a byte-order mark", async () => {
     ]);
   assert.match(await load(marked(roles), marked("super:secret\r\n")), /^0 Loaded 1 roles/);
   assert.match(await load(utf16(roles), marked("super:secret")), /^2 .*r: it is not UTF-8/);
-  assert.match(await load(marked(roles), utf16("super:secret")), /^2 .*--auth-file: it is not UTF-8/);
+  assert.match(await load(marked(roles), utf16("super:secret")), /^2 .*: it is not UTF-8/);
 });
 
 test("a password that is not UTF-8 is refused", async () => {

@@ -3,9 +3,16 @@
 import { readFileSync } from "node:fs";
 import type { ClientOptions } from "@vivarium/client";
 import { parseConnectString } from "@vivarium/client/internal";
-import { decodeText } from "@vivarium/core/base";
+import type { AdminClientOptions } from "@vivarium/server/internal/backup";
 import { type CommandLine, UsageError } from "../command-line.ts";
-import { clientIdentity, flagName, type IdentityOptions, identityFlags, type JavaClient } from "../shell/index.ts";
+import {
+  clientIdentity,
+  firstLine,
+  flagName,
+  type IdentityOptions,
+  identityFlags,
+  type JavaClient,
+} from "../shell/index.ts";
 
 const flags = Object.entries(identityFlags);
 
@@ -27,7 +34,7 @@ export function rejectChroot(hosts: string): void {
   );
 }
 
-/** Reads the TLS, SASL and token options in the same way as `vivarium shell`. @throws the shell's UsageError */
+/** Reads the TLS and authentication options in the same way as `vivarium shell`. @throws the shell's UsageError */
 export function readIdentity(line: CommandLine, java?: JavaClient): Promise<ClientOptions> {
   // None of these options is a znode path, so there is nothing to resolve.
   const resolver = { resolve: (text: string): string => text };
@@ -38,33 +45,49 @@ export function readIdentity(line: CommandLine, java?: JavaClient): Promise<Clie
   return clientIdentity(Object.fromEntries(values) as IdentityOptions, process.env, java);
 }
 
-/** Like {@link readIdentity}, but adds the digest credentials of `--auth-file` or VIVARIUM_AUTH. */
+/**
+ * Like {@link readIdentity}, but VIVARIUM_AUTH stands in for `--auth-file`. The shell and the gateway ignore that variable,
+ * because it usually holds the superuser's password, which must not reach a script or an HTTP caller unasked.
+ */
 export async function readIdentityWithDigest(line: CommandLine): Promise<ClientOptions> {
-  const auth = readAuth(line.value("auth-file"));
   const identity = await readIdentity(line);
-  return auth === undefined ? identity : { ...identity, auth: [...(identity.auth ?? []), { scheme: "digest", auth }] };
+  const auth = firstLine(process.env["VIVARIUM_AUTH"] ?? "");
+  if (line.has("auth-file") || auth === "") return identity;
+  return { ...identity, auth: [...(identity.auth ?? []), { scheme: "digest", auth }] };
 }
 
-/** Reads the files of `--ca`, `--cert` and `--key` for an admin server, by option name. @throws UsageError */
-export function readAdminTls(line: CommandLine): Record<string, Buffer> {
-  if (line.has("cert") !== line.has("key")) throw new UsageError("--cert and --key must be used together.");
-  const tls: Record<string, Buffer> = {};
+/**
+ * Reads the credentials for admin servers. An HTTP request carries one identity: the token or the digest password, or else
+ * the client certificate.
+ *
+ * @throws UsageError for credentials that the URLs cannot carry
+ */
+export async function readAdminIdentity(line: CommandLine, urls: readonly string[]): Promise<AdminClientOptions> {
+  const unsupported = ["user", "password-file", "mechanism", "client-configuration"].find((name) => line.has(name));
+  if (unsupported !== undefined) {
+    throw new UsageError(
+      `--${unsupported} does not apply to an admin server, which is reached over HTTP, without SASL or zkCli's properties. Pass --auth-file, --token-file, or --cert and --key.`,
+    );
+  }
+  if (line.has("auth-file") && line.has("token-file"))
+    throw new UsageError("an admin server accepts one identity. Pass either --auth-file or --token-file.");
+  const { tls, auth: [credentials] = [] } = await readIdentityWithDigest(line);
+  if (tls !== undefined && !urls.every((url) => url.startsWith("https://")))
+    throw new UsageError("--tls, --ca, --cert and --key apply only to https URLs of admin servers.");
+  const pem: Record<string, Buffer> = {};
   for (const option of ["ca", "cert", "key"]) {
     try {
-      for (const file of line.values(option)) tls[option] = readFileSync(file);
+      for (const file of line.values(option)) pem[option] = readFileSync(file);
     } catch (error) {
       throw new UsageError(`--${option}: ${(error as Error).message}.`);
     }
   }
-  return tls;
-}
-
-/** Returns the TLS, SASL and token options as arguments for the shell. */
-export function identityArguments(line: CommandLine): string[] {
-  return flags.flatMap(([key, { kind }]) => {
-    const name = flagName(key);
-    return line.has(name) ? [`--${name}`, ...(kind === undefined ? [] : line.values(name))] : [];
-  });
+  const authorization = async () => {
+    if (credentials === undefined) return line.has("cert") ? "x509" : undefined;
+    const { scheme, auth } = credentials;
+    return `${scheme} ${typeof auth === "function" ? await auth() : auth}`;
+  };
+  return { tls: pem, authorization };
 }
 
 /** Returns `--max-sequence-steps` and `--no-preserve-root`, if they were passed, as arguments for the shell's `apply`. */
@@ -72,18 +95,3 @@ export const applyArguments = (line: CommandLine): string[] => [
   ...line.values("max-sequence-steps").flatMap((steps) => ["--max-sequence-steps", steps]),
   ...(line.has("no-preserve-root") ? ["--no-preserve-root"] : []),
 ];
-
-/**
- * Reads digest credentials (`USER:PASSWORD`) from the first line of `file`, or else from VIVARIUM_AUTH. They are not
- * accepted as an argument, because other users of the machine can read command lines.
- *
- * @throws UsageError if the file cannot be read
- */
-export function readAuth(file: string | undefined): string | undefined {
-  try {
-    const text = file === undefined ? process.env["VIVARIUM_AUTH"] : decodeText(readFileSync(file));
-    return text?.split(/\r?\n/, 1)[0];
-  } catch (error) {
-    throw new UsageError(`--auth-file: ${(error as Error).message}.`);
-  }
-}

@@ -4,7 +4,7 @@ import type { CommandLine, Invocation } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
 import { tableText } from "../table.ts";
 import { readAdminUrl } from "./admin-url.ts";
-import { readAdminTls, readAuth } from "./client-options.ts";
+import { readAdminIdentity } from "./client-options.ts";
 
 /** These options are forwarded as query parameters, and the server validates them. */
 const PARAMETERS = ["seconds", "depth", "rows", "by"];
@@ -13,7 +13,7 @@ type Rows = readonly { name: string; reads: number; writes: number; bytes: numbe
 
 /** `vivarium top`: runs the admin command `top`, and prints the result as tables. */
 export async function topCommand({ line, terminal }: Invocation): Promise<ExitCode> {
-  const plan = readPlan(line);
+  const plan = await readPlan(line);
   try {
     const top = await plan.server.json<{ seconds: number; paths: Rows; clients: Rows }>(`top?${plan.query}`);
     if (top === null)
@@ -35,11 +35,10 @@ export async function topCommand({ line, terminal }: Invocation): Promise<ExitCo
   }
 }
 
-function readPlan(line: CommandLine) {
+async function readPlan(line: CommandLine) {
   const url = readAdminUrl(line.operands[0] ?? "");
   const parameters = PARAMETERS.flatMap((name) => line.values(name).map((value) => [name, value]));
-  const auth = readAuth(line.value("auth-file"));
-  const server = new AdminClient(url, auth === undefined ? null : `digest ${auth}`, { tls: readAdminTls(line) });
+  const server = new AdminClient(url, await readAdminIdentity(line, [url]));
   return { server, query: new URLSearchParams(Object.fromEntries(parameters)), asJson: line.has("json") };
 }
 

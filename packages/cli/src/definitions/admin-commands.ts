@@ -3,8 +3,9 @@ import { integerOption, type LazyCommand, repeatableOption } from "../command-li
 import type { Workload } from "../load-generator/index.ts";
 import { MIGRATION_CHECKS } from "./migration-checks.ts";
 import {
+  adminIdentityOptions,
   authFileOption,
-  certificateOptions,
+  explicitAuthFileOption,
   identityOptions,
   ignoreOption,
   jsonOption,
@@ -26,7 +27,7 @@ export function defineAdminCommands(root: LazyCommand, workloads: readonly Workl
     .summary("Read and change znodes, interactively or from a script")
     .argument("[hosts]")
     .argument("[command...]")
-    .addOptions(serverOption(), jsonOption(), ...identityOptions());
+    .addOptions(serverOption(), jsonOption(), explicitAuthFileOption(), ...identityOptions());
   defineMemberCommand(root);
   defineAclCommand(root);
   root
@@ -162,6 +163,7 @@ It rolls back to the old server if the new one does not catch up in time or its 
       ),
       integerOption("--within <seconds>", "Time allowed for the new server to catch up", 1, 1_000_000).default(600),
       timeoutOption(5000),
+      authFileOption("the superuser"),
       ...identityOptions(),
     )
     .epilog({
@@ -225,7 +227,7 @@ function defineDiagnosticCommands(root: LazyCommand): void {
     .option("--depth <n>", "Group paths at this depth (default: 2)")
     .option("--rows <n>", "Number of paths and clients to show (default: 10)")
     .option("--by <metric>", "Sort by requests, reads, writes or bytes (default: requests)")
-    .addOptions(authFileOption("the superuser"), ...certificateOptions())
+    .addOptions(authFileOption("the superuser"), ...adminIdentityOptions())
     .option("--json", "Print JSON, with totals instead of per-second rates")
     .epilog({
       examples: ["vivarium top http://zk1:8080 --by writes --auth-file super.txt"],

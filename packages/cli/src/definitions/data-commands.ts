@@ -1,8 +1,8 @@
 import { Option } from "commander";
 import { type Handler, integerOption, type LazyCommand } from "../command-line.ts";
 import {
+  adminIdentityOptions,
   authFileOption,
-  certificateOptions,
   identityOptions,
   newHistoryOptions,
   partialOption,
@@ -91,7 +91,7 @@ function defineBackupCommand(root: LazyCommand): void {
         1,
         3_600_000,
       ).default(60_000),
-      ...certificateOptions(),
+      ...adminIdentityOptions(),
     )
     .epilog({
       examples: [
@@ -281,7 +281,14 @@ function defineLogCommand(root: LazyCommand): void {
     .option(SERVER_FLAGS, "Apply the changes to this ensemble; without this option, print the old subtree as JSON")
     .option("--yes", "Do not ask for confirmation")
     .option("--another-ensemble", "Allow logs that were written by a different ensemble")
-    .addOptions(rootOption(), partialOption(), sequenceOption(), logDirOption(), ...identityOptions());
+    .addOptions(
+      rootOption(),
+      partialOption(),
+      sequenceOption(),
+      logDirOption(),
+      authFileOption("a user who may write the subtree"),
+      ...identityOptions(),
+    );
 }
 
 function defineSnapshotCommand(root: LazyCommand): void {

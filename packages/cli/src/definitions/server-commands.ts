@@ -2,7 +2,7 @@ import { logLevels } from "@vivarium/core/runtime";
 import { Option } from "commander";
 import { integerOption, type LazyCommand, repeatableOption } from "../command-line.ts";
 import type { StartServer } from "../commands/server/server-command.ts";
-import { identityOptions, serverOption } from "./shared-options.ts";
+import { explicitAuthFileOption, identityOptions, serverOption } from "./shared-options.ts";
 
 const serverSettings = () => [
   new Option("--port <port>", "Client port (clientPort); 0 picks a free port"),
@@ -99,7 +99,7 @@ function defineServiceCommands(root: LazyCommand): void {
     "Pass the same configuration as for vivarium start. If the server has only a secureClientPort, the command uses the TLS options, or else the zookeeper.ssl properties in CLIENT_JVMFLAGS, or else the server's own stores.",
     "0 serving, 1 not serving, 2 invalid arguments or configuration",
   )
-    .addOptions(...identityOptions())
+    .addOptions(explicitAuthFileOption(), ...identityOptions())
     .handler(async () => (await import("../commands/service/status-command.ts")).statusCommand);
 }
 
@@ -171,6 +171,7 @@ function defineGatewayCommand(root: LazyCommand): void {
         "Admin server URL, which the console needs to close client sessions, such as http://zk1:8080/commands",
       ),
       repeatableOption("--set <name=value>", "Set gateway.*, ssl.* (for HTTPS), jute.maxbuffer or memoryLimit"),
+      explicitAuthFileOption(),
       ...identityOptions(),
     )
     .epilog({

@@ -37,6 +37,10 @@ export const rootOption = () => new Option("--no-preserve-root", "Allow / as the
 export const authFileOption = (user: string) =>
   new Option("--auth-file <file>", `File with USER:PASSWORD of ${user} (default: $VIVARIUM_AUTH)`);
 
+/** The `--auth-file` option of the commands that ignore VIVARIUM_AUTH. */
+export const explicitAuthFileOption = () =>
+  new Option("--auth-file <file>", "File with USER:PASSWORD for the digest scheme");
+
 /** The TLS and authentication options of `vivarium shell`. They are repeated here to avoid loading the shell. */
 export const identityOptions = () =>
   [
@@ -51,9 +55,9 @@ export const identityOptions = () =>
     new Option("--client-configuration <file>", "zkCli client properties file with TLS settings and timeouts"),
   ].map((option) => option.helpGroup("TLS and authentication options:"));
 
-/** The TLS options alone, for commands that open no session. */
-export const certificateOptions = () =>
-  identityOptions().filter((option) => ["ca", "cert", "key"].includes(option.name()));
+/** The same options for an admin server. Those that HTTP cannot carry are hidden, and the command explains its refusal. */
+export const adminIdentityOptions = () =>
+  identityOptions().map((option) => option.hideHelp(!["ca", "cert", "key", "token-file"].includes(option.name())));
 
 /** The options of `recover` and `restore`, which both start a new transaction history. */
 export const newHistoryOptions = () => [

@@ -37,6 +37,7 @@ test("TLS and SASL options become client options, with passwords from a file or 
       { sasl: { mechanism: "SCRAM-SHA-256", user: "bob", password: "given" } },
     ],
     ["--mechanism GSSAPI host:1", { sasl: { mechanism: "GSSAPI" } }],
+    [`--auth-file ${secret} host:1`, { auth: [{ scheme: "digest", auth: "hush" }] }],
     [`-client-configuration ${properties} host:1`, { requestTimeoutMs: 500 }],
   ];
   for (const [args, options] of accepted)

@@ -17,6 +17,7 @@ export const identityFlags = {
     { ...oneOf(["DIGEST-MD5", "SCRAM-SHA-256", "GSSAPI"]), label: "name" },
     "SASL mechanism: DIGEST-MD5 (default), SCRAM-SHA-256 or GSSAPI",
   ),
+  authFile: valueFlag("", file, "File with USER:PASSWORD for the digest scheme"),
   tokenFile: valueFlag("", file, "File with a bearer token; read again when the token expires"),
   clientConfiguration: valueFlag("", file, "zkCli client properties file with TLS settings and timeouts"),
 };
@@ -26,6 +27,7 @@ export interface IdentityOptions {
   readonly ca: string | undefined;
   readonly cert: string | undefined;
   readonly key: string | undefined;
+  readonly authFile: string | undefined;
   readonly tokenFile: string | undefined;
   readonly user: string | undefined;
   readonly passwordFile: string | undefined;
@@ -34,7 +36,7 @@ export interface IdentityOptions {
 }
 
 /**
- * Builds the client's TLS, SASL and token options. Command-line flags override zkCli's client properties file, which overrides
+ * Builds the client's TLS, SASL, token and digest options. Command-line flags override zkCli's client properties file, which overrides
  * the system properties in `java`.
  * Passwords come from a file or the environment, because other local users can read a process's command line.
  *
@@ -48,6 +50,7 @@ export async function clientIdentity(
   const { clientConfiguration: file } = options;
   const tls = tlsOf(options);
   const sasl = await saslOf(options, environment);
+  const auth = [...(await tokenOf(options)), ...(await digestOf(options))];
   // A bare --tls enables TLS with the stores of the properties.
   const overridden = {
     tls: tls !== undefined && Object.keys(tls).length > 0,
@@ -67,20 +70,30 @@ export async function clientIdentity(
     ...(tls === undefined ? {} : { tls }),
     ...(sasl === undefined ? {} : { sasl }),
     ...configured,
-    ...(await tokenOf(options)),
+    ...(auth.length === 0 ? {} : { auth }),
   };
 }
 
 /**
- * Returns the client options for `--token-file`. The file is read on every use, because systems such as Kubernetes
+ * Returns the credentials of `--token-file`. The file is read on every use, because systems such as Kubernetes
  * rotate a token by rewriting its file.
  */
-async function tokenOf({ tokenFile }: IdentityOptions): Promise<ClientOptions> {
-  if (tokenFile === undefined) return {};
+async function tokenOf({ tokenFile }: IdentityOptions) {
+  if (tokenFile === undefined) return [];
   const read = async () => (await readText(tokenFile)).trim();
   await read();
-  return { auth: [{ scheme: "token", auth: read }] };
+  return [{ scheme: "token", auth: read }];
 }
+
+async function digestOf({ authFile }: IdentityOptions) {
+  if (authFile === undefined) return [];
+  const auth = firstLine(await readText(authFile));
+  if (auth === "") throw new ShellUsageError(`--auth-file: the first line of ${authFile} must be USER:PASSWORD.`);
+  return [{ scheme: "digest", auth }];
+}
+
+/** Returns the secret in a password file or variable, without the line break that an editor adds. */
+export const firstLine = (text: string): string => text.split(/\r?\n/, 1)[0] ?? "";
 
 function tlsOf({ tls, ca, cert, key }: IdentityOptions): TlsOptions | undefined {
   if ((cert === undefined) !== (key === undefined))
@@ -104,6 +117,5 @@ async function saslOf(
   const text = passwordFile === undefined ? environment["VIVARIUM_PASSWORD"] : await readText(passwordFile);
   if (text === undefined)
     throw new ShellUsageError(`No password for ${user}. Set VIVARIUM_PASSWORD or use --password-file.`);
-  const password = text.split(/\r?\n/, 1)[0] ?? "";
-  return { user, password, ...(mechanism === undefined ? {} : { mechanism }) };
+  return { user, password: firstLine(text), ...(mechanism === undefined ? {} : { mechanism }) };
 }

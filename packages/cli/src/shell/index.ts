@@ -2,7 +2,7 @@
 export { restoreCommands } from "./commands/import-export.ts";
 export { commands } from "./commands/index.ts";
 export { commandsPage } from "./commands/reference-page.ts";
-export { clientIdentity, type IdentityOptions, identityFlags } from "./identity.ts";
+export { clientIdentity, firstLine, type IdentityOptions, identityFlags } from "./identity.ts";
 export type { JavaClient } from "./java-client.ts";
 export { readLines } from "./language/read-lines.ts";
 export { quoted } from "./language/tokens.ts";

@@ -109,6 +109,7 @@ export function readInvocation(args: readonly string[], commands: readonly Comma
       ca: optionValue("ca"),
       cert: optionValue("cert"),
       key: optionValue("key"),
+      authFile: optionValue("authFile"),
       tokenFile: optionValue("tokenFile"),
       user: optionValue("user"),
       passwordFile: optionValue("passwordFile"),

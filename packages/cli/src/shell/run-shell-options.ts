@@ -20,6 +20,6 @@ export interface RunShellOptions {
   readonly systemProperties?: (onWarning: (message: string) => void) => Promise<readonly SystemProperty[]>;
   /** Commands that replace the built-in ones of the same name, in a script or a single command. */
   readonly overrides?: readonly Command[];
-  /** Replaces the clock, network and randomness of the shell's sessions in tests. */
-  readonly client?: Pick<ClientOptions, "clock" | "network" | "random"> | undefined;
+  /** Overrides the options of the shell's sessions: the calling command's credentials, or the network in tests. */
+  readonly client?: ClientOptions | undefined;
 }

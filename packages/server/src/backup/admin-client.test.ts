@@ -15,7 +15,7 @@ test("a server that accepts the connection but never responds is reported as unr
   t.after(() => server.close().closeAllConnections());
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
-  const admin = new AdminClient(`http://127.0.0.1:${port}`, null, { timeoutMs: 20 });
+  const admin = new AdminClient(`http://127.0.0.1:${port}`, { timeoutMs: 20 });
   await assert.rejects(admin.list(), /is unreachable: no response within 20 ms/);
 });
 
@@ -27,6 +27,6 @@ for (const [status, body, expected] of refusals) {
     t.after(() => server.close());
     await once(server, "listening");
     const { port } = server.address() as AddressInfo;
-    await assert.rejects(new AdminClient(`http://127.0.0.1:${port}`, null).list(), expected);
+    await assert.rejects(new AdminClient(`http://127.0.0.1:${port}`).list(), expected);
   });
 }

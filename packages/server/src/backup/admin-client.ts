@@ -9,6 +9,8 @@ import type { OriginStatus } from "./origin.ts";
 export interface AdminClientOptions {
   /** PEM contents for an https URL. Without `ca`, the CA certificates of Node.js are trusted. */
   readonly tls?: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };
+  /** Returns the `Authorization` header. It is called for each request, because a token can expire during a backup. */
+  readonly authorization?: () => Promise<string | undefined>;
   /** A request fails if the server sends nothing for this long. */
   readonly timeoutMs?: number;
 }
@@ -20,15 +22,13 @@ export class AdminClient {
   /** The URL without credentials, for use in messages. */
   readonly url: string;
   readonly #commands: string;
-  readonly #headers: Record<string, string>;
   readonly #options: AdminClientOptions;
 
-  constructor(url: string, authorization: string | null, options: AdminClientOptions = {}) {
+  constructor(url: string, options: AdminClientOptions = {}) {
     this.#options = options;
     this.url = redactUrl(url);
     const { origin, pathname } = new URL(url);
     this.#commands = `${origin}${pathname === "/" ? "/commands" : pathname.replace(/\/$/, "")}`;
-    this.#headers = authorization === null ? {} : { authorization };
   }
 
   /** Lists the server's data files. Returns null for an Apache server, which has no `files` command. */
@@ -113,11 +113,12 @@ export class AdminClient {
   /** Sends a request. `fetch` cannot be used, because it accepts neither a private CA nor a client certificate. */
   async #send(command: string, method: string): Promise<Response> {
     const { tls, timeoutMs = DEFAULT_TIMEOUT_MS } = this.#options;
+    const authorization = await this.#options.authorization?.();
     const send = this.#commands.startsWith("https:") ? httpsRequest : httpRequest;
     const request = send(`${this.#commands}/${command}`, {
       ...tls,
       method,
-      headers: this.#headers,
+      headers: authorization === undefined ? {} : { authorization },
       timeout: timeoutMs,
     });
     let message: IncomingMessage | undefined;
@@ -149,7 +150,7 @@ function adviceFor(code: string, url: string): string {
 }
 
 const AUTH_ADVICE =
-  "Pass --auth-file with a file that holds USER:PASSWORD of the superuser. A new server has none: see docs/operations/server.md#create-a-superuser.";
+  "Pass --auth-file with a file that holds USER:PASSWORD of the superuser, or its --token-file, or its --cert and --key. A new server has no superuser: see docs/operations/server.md#create-a-superuser.";
 const ADVICE: Readonly<Record<number, string>> = {
   400: "See --help for the options.",
   401: AUTH_ADVICE,

@@ -24,7 +24,7 @@ for (const [outcome, concurrentWrites] of [
     t.after(() => apache.close());
     await once(apache, "listening");
     const { port } = apache.address() as AddressInfo;
-    const origin = await liveOrigin(new AdminClient(`http://127.0.0.1:${port}`, null));
+    const origin = await liveOrigin(new AdminClient(`http://127.0.0.1:${port}`));
     t.after(() => origin.close());
     const folder = new BackupFolder({ disk, path: "/backups", key: null });
     await folder.lock("a test");

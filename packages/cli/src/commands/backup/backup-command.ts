@@ -7,6 +7,7 @@ import { pipeline } from "node:stream/promises";
 import type { TlsOptions } from "@vivarium/client";
 import { FileMode, LOCK_FILE } from "@vivarium/core/runtime";
 import {
+  type AdminClientOptions,
   applyRetention,
   BackupError,
   type BackupFolder,
@@ -28,10 +29,10 @@ import { type CommandLine, type Invocation, UsageError } from "../../command-lin
 import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
 import type { Terminal } from "../../terminal.ts";
-import { readAdminTls, readAuth } from "../client-options.ts";
+import { readAdminIdentity } from "../client-options.ts";
 import { statusTlsFor, TLS_ADVICE } from "../server/secure-access.ts";
 import { describeFailure } from "../server/start-failure.ts";
-import { type BackupSource, readSource } from "./backup-source.ts";
+import { type BackupSource, isAdminSource, readSource } from "./backup-source.ts";
 import { isUrl, openFolder, readKey } from "./locations.ts";
 import { verifyBackups } from "./verify-backups.ts";
 
@@ -44,10 +45,7 @@ interface TakeBackupPlan {
   readonly fullEveryMs: number | undefined;
   readonly isVerified: boolean;
   readonly retention: Retention | undefined;
-  readonly auth: string | undefined;
-  readonly timeoutMs: number;
-  /** The contents of --ca, --cert and --key, by option name. */
-  readonly adminTls: Record<string, Buffer>;
+  readonly admin: AdminClientOptions;
   clientTls(config: ServerConfig, onWarning: (message: string) => void): Promise<TlsOptions | undefined>;
 }
 
@@ -60,7 +58,7 @@ type Plan = (TakeBackupPlan | (FolderAction & { readonly folder: string })) & { 
 
 /** `vivarium backup`: takes a full or incremental backup, or verifies, lists or purges existing backups. */
 export async function backupCommand({ line, terminal, output = process.stdout }: Invocation): Promise<ExitCode> {
-  const plan = readPlan(line);
+  const plan = await readPlan(line);
   const progress = new ProgressLine(terminal);
   try {
     const key = await readKey(plan.keyFile);
@@ -90,7 +88,7 @@ export function reportError(command: string, error: unknown, progress: ProgressL
   return exitCode;
 }
 
-function readPlan(line: CommandLine): Plan {
+async function readPlan(line: CommandLine): Promise<Plan> {
   const [, action] = line.command;
   const [operand = ""] = line.operands;
   const keyFile = line.value("key-file");
@@ -104,13 +102,13 @@ function readPlan(line: CommandLine): Plan {
   }
   const to = line.value("to");
   if (to === undefined) throw new UsageError("--to FOLDER is required.");
-  const auth = readAuth(line.value("auth-file"));
   const isConfigFile = existsSync(operand) && statSync(operand).isFile();
   const usesTls = isConfigFile || operand.split(",").every((url) => url.startsWith("https://"));
   if (!usesTls && ["ca", "cert", "key"].some((name) => line.has(name)))
     throw new UsageError(
       "--ca, --cert and --key apply only to https URLs of admin servers, and to a zoo.cfg. For encryption, use --key-file.",
     );
+  const identity = isAdminSource(operand) ? await readAdminIdentity(line, operand.split(",")) : {};
   return {
     action: "take",
     from: operand,
@@ -119,9 +117,7 @@ function readPlan(line: CommandLine): Plan {
     fullEveryMs: readAgeMs(line, "full-every"),
     isVerified: line.has("verify"),
     retention,
-    auth,
-    timeoutMs: line.number("timeout"),
-    adminTls: readAdminTls(line),
+    admin: { ...identity, timeoutMs: line.number("timeout") },
     clientTls: (config, onWarning) => readClientTls(line, config, onWarning),
     keyFile,
   };
@@ -149,10 +145,8 @@ function readAgeMs(line: CommandLine, option: string): number | undefined {
 async function takeToFolder(plan: TakeBackupPlan, folder: BackupFolder, progress: ProgressLine): Promise<ExitCode> {
   const onNotice = (message: string) => progress.note(message);
   const source = await readSource(plan.from, {
-    auth: plan.auth,
+    ...plan.admin,
     onNotice,
-    tls: plan.adminTls,
-    timeoutMs: plan.timeoutMs,
     clientTls: (config) => plan.clientTls(config, onNotice),
   });
   const { backup } = await takeFromBestCandidate(source, plan, folder, progress);

@@ -27,26 +27,28 @@ export interface BackupSource {
 }
 
 export interface SourceOptions extends AdminClientOptions {
-  readonly auth: string | undefined;
   onNotice(message: string): void;
   /** Returns the TLS options for a server that has no plaintext port. */
   clientTls(config: ServerConfig): Promise<TlsOptions | undefined>;
 }
+
+/** Whether a source names admin servers instead of local files. */
+export const isAdminSource = (from: string): boolean => /^https?:\/\//.test(from);
 
 /**
  * @param from a data directory, a zoo.cfg, or admin server URLs separated by commas
  * @throws UsageError, BackupError
  */
 export function readSource(from: string, { clientTls, ...options }: SourceOptions): Promise<BackupSource> {
-  return /^https?:\/\//.test(from) ? remoteSource(from, options) : localSource(from, clientTls);
+  return isAdminSource(from) ? remoteSource(from, options) : localSource(from, clientTls);
 }
 
 async function remoteSource(
   from: string,
-  { auth, onNotice, ...options }: Omit<SourceOptions, "clientTls">,
+  { onNotice, ...options }: Omit<SourceOptions, "clientTls">,
 ): Promise<BackupSource> {
   const urls = from.split(",").map(readAdminUrl);
-  const servers = urls.map((url) => new AdminClient(url, auth === undefined ? null : `digest ${auth}`, options));
+  const servers = urls.map((url) => new AdminClient(url, options));
   const usable = servers.length === 1 ? servers : await usableMembers(servers, onNotice);
   return {
     candidates: usable.map((server) => () => liveOrigin(server)),

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { basename } from "node:path";
+import type { ClientOptions } from "@vivarium/client";
 import { CONFIG_PATH, type Member, parseMembership, pathProblem, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import { isWildcardAddress, NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import {
@@ -18,7 +19,7 @@ import { type CommandLine, type Invocation, UsageError } from "../../command-lin
 import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
 import type { Terminal } from "../../terminal.ts";
-import { applyArguments, identityArguments, readAuth, rejectChroot } from "../client-options.ts";
+import { applyArguments, readIdentityWithDigest, rejectChroot } from "../client-options.ts";
 import { reportDeletes } from "../files/partial-restore.ts";
 import { describeNewHistory, readNewHistorySettings } from "../new-history-options.ts";
 import { reportError } from "./backup-command.ts";
@@ -29,9 +30,7 @@ interface SubtreeTarget {
   readonly hosts: string;
   readonly isPruned: boolean;
   readonly isConfirmed: boolean;
-  readonly auth: string | undefined;
-  /** TLS and authentication options, as arguments for the shell. */
-  readonly identity: readonly string[];
+  readonly identity: ClientOptions;
   readonly applyArguments: readonly string[];
 }
 
@@ -51,7 +50,7 @@ interface Plan {
  * ensemble.
  */
 export async function restoreCommand({ line, terminal }: Invocation): Promise<ExitCode> {
-  const plan = readPlan(line);
+  const plan = await readPlan(line);
   const progress = new ProgressLine(terminal);
   try {
     const { backup, tree, lastEpoch, alarmZxid } = await load(plan, progress);
@@ -182,11 +181,11 @@ async function load(
   return { backup, tree, lastEpoch, alarmZxid: backup.manifest.alarmZxid };
 }
 
-function readPlan(line: CommandLine): Plan {
+async function readPlan(line: CommandLine): Promise<Plan> {
   const [folder = ""] = line.operands;
   return {
     folder,
-    to: readTarget(line),
+    to: await readTarget(line),
     allowsOtherEnsemble: line.has("another-ensemble"),
     allowsPartial: line.has("allow-partial"),
     restorePoint: readRestorePoint(line.value("at")),
@@ -196,7 +195,7 @@ function readPlan(line: CommandLine): Plan {
   };
 }
 
-function readTarget(line: CommandLine): string | SubtreeTarget {
+async function readTarget(line: CommandLine): Promise<string | SubtreeTarget> {
   const [to, subtree, hosts] = ["to", "subtree", "server"].map((name) => line.value(name));
   if (subtree === undefined && hosts === undefined) {
     if (to === undefined) throw new UsageError("no destination. Pass --to DIR, or --subtree PATH --server HOSTS.");
@@ -218,9 +217,8 @@ function readTarget(line: CommandLine): string | SubtreeTarget {
     hosts,
     isPruned: line.has("prune"),
     isConfirmed: line.has("yes"),
-    auth: readAuth(line.value("auth-file")),
     applyArguments: applyArguments(line),
-    identity: identityArguments(line),
+    identity: await readIdentityWithDigest(line),
   };
 }
 

@@ -2,6 +2,7 @@ import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
+import type { ClientOptions } from "@vivarium/client";
 import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { BackupError, writePlainSnapshot } from "@vivarium/server/internal/backup";
 import { readEntries } from "@vivarium/server/internal/data-files";
@@ -26,10 +27,7 @@ export interface RestoreSubtreeOptions {
   /** If false, the changes are only shown. */
   readonly isConfirmed: boolean;
   readonly allowsOtherEnsemble: boolean;
-  /** "user:PASSWORD" */
-  readonly auth: string | undefined;
-  /** Options of the shell, for TLS, SASL and tokens. */
-  readonly identity: readonly string[];
+  readonly identity: ClientOptions;
   /** More arguments for the shell's `apply`. */
   readonly applyArguments: readonly string[];
 }
@@ -77,16 +75,12 @@ export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<Ex
 }
 
 /** Runs a shell command with the operator's credentials. */
-async function runInShell(
-  { hosts, auth, identity, terminal }: RestoreSubtreeOptions,
-  line: string,
-  source: RestoreSource,
-) {
+async function runInShell({ hosts, identity, terminal }: RestoreSubtreeOptions, line: string, source: RestoreSource) {
   const [output, errors] = [new Collector(), new Collector()];
-  const login = auth === undefined ? [] : [`addauth digest ${quoted(auth)}`];
   const exitCode = await runShell({
-    args: [hosts, "--yes", ...identity],
-    input: Readable.from([...login, line].map((text) => `${text}\n`)),
+    args: [hosts, "--yes"],
+    client: identity,
+    input: Readable.from([`${line}\n`]),
     output,
     errors,
     overrides: restoreCommands(source),

@@ -19,7 +19,7 @@ import { writeEntries } from "@vivarium/tree-sync";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { RestoreSource } from "../../shell/index.ts";
-import { applyArguments, identityArguments, rejectChroot } from "../client-options.ts";
+import { applyArguments, readIdentityWithDigest, rejectChroot } from "../client-options.ts";
 import { differenceFields, differencesBetween, differenceText } from "./differences.ts";
 import { jsonLine, streamOutput } from "./output.ts";
 import { reportDeletes } from "./partial-restore.ts";
@@ -118,7 +118,8 @@ async function applyToEnsemble(
 ): Promise<ExitCode> {
   const { restoreCommands, runShell } = await import("../../shell/index.ts");
   const apply = ["apply", "the log", "--under", path, "--prune", ...applyArguments(line)];
-  const args = ["--server", server, ...identityArguments(line), ...(line.has("yes") ? ["--yes"] : []), ...apply];
+  const args = ["--server", server, ...(line.has("yes") ? ["--yes"] : []), ...apply];
+  const client = await readIdentityWithDigest(line);
   const errors = new Writable({
     write(chunk: Buffer, _, done) {
       terminal.printError(chunk.toString());
@@ -127,7 +128,7 @@ async function applyToEnsemble(
   });
   const onStopSignal = terminal.onStopSignal.bind(terminal);
   const overrides = restoreCommands(source);
-  return (await runShell({ args, input: process.stdin, output, errors, onStopSignal, overrides })) as ExitCode;
+  return (await runShell({ args, client, input: process.stdin, output, errors, onStopSignal, overrides })) as ExitCode;
 }
 
 async function readPathAndFiles(line: CommandLine): Promise<{ path: string; files: DataFiles }> {

@@ -15,7 +15,7 @@ import { type CommandLine, type Invocation, UsageError } from "../../command-lin
 import { ExitCode } from "../../exit-code.ts";
 import { tableText } from "../../table.ts";
 import type { Terminal } from "../../terminal.ts";
-import { readAuth, readIdentity } from "../client-options.ts";
+import { readIdentityWithDigest } from "../client-options.ts";
 import { hasCaughtUp } from "./catch-up.ts";
 import { explainChangeFailure } from "./change-failure.ts";
 import {
@@ -38,8 +38,6 @@ type MemberChangeRequest = ChangeRequest | { readonly action: "move-leader"; rea
 interface Plan {
   readonly request: { readonly action: "list" } | MemberChangeRequest;
   readonly hosts: string;
-  /** "super:PASSWORD" */
-  readonly auth: string | undefined;
   readonly identity: ClientOptions;
   readonly timeoutMs: number;
   /** How long a joining server may take to catch up. Undefined adds it without waiting. */
@@ -82,12 +80,11 @@ async function change(
   plan: Plan & { readonly request: MemberChangeRequest },
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const { request, auth, readyWithinMs, asJson } = plan;
+  const { request, readyWithinMs, asJson } = plan;
   if (view.config === undefined) {
     for (const problem of view.problems) terminal.printError(`${problem}\n`);
     return ExitCode.unexpected;
   }
-  if (auth !== undefined) await zk.addAuth("digest", auth);
   if (request.action === "move-leader") {
     const leader = await moveLeader(zk, view, request.id);
     const after = await zk.getConfig();
@@ -160,7 +157,7 @@ function report({ version, members }: EnsembleConfig, asJson: boolean, terminal:
 
 async function readPlan(line: CommandLine): Promise<Plan> {
   const request = readRequest(line);
-  const identity = await readIdentity(line);
+  const identity = await readIdentityWithDigest(line);
   // Without quotes, a shell ends the command at the semicolon, which drops the client port.
   if (request.action === "add" && !hasClientPort(request.member) && identity.tls === undefined) {
     throw new UsageError(`"${line.operands[0]}" has no client port. ${QUOTING_ADVICE}`);
@@ -168,7 +165,6 @@ async function readPlan(line: CommandLine): Promise<Plan> {
   return {
     request,
     hosts: readHosts(line.value("server") ?? ""),
-    auth: readAuth(line.value("auth-file")),
     identity,
     readyWithinMs: line.has("when-ready") ? line.number("within") * 1000 : undefined,
     timeoutMs: line.number("timeout"),

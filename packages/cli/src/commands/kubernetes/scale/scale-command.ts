@@ -1,7 +1,7 @@
 import { NodeClock } from "@vivarium/core/runtime";
 import type { Invocation } from "../../../command-line.ts";
 import { ExitCode } from "../../../exit-code.ts";
-import { readAuth, readIdentity } from "../../client-options.ts";
+import { readIdentityWithDigest } from "../../client-options.ts";
 import { readApi } from "../kubernetes-api.ts";
 import { readRelease } from "../release.ts";
 import { EnsembleAccess } from "./ensemble-access.ts";
@@ -16,10 +16,7 @@ export async function scaleCommand({ line, terminal }: Invocation): Promise<Exit
   const layout = podLayout(release);
   const clock = new NodeClock();
   const connect = async (): Promise<EnsembleAccess> => {
-    const identity = await readIdentity(line);
-    const password = readAuth(line.value("auth-file"));
-    const auth = [...(identity.auth ?? []), ...(password ? [{ scheme: "digest", auth: password }] : [])];
-    const client = { ...identity, auth };
+    const client = await readIdentityWithDigest(line);
     const requestTimeoutMs = line.number("request-timeout");
     return new EnsembleAccess({ layout, port: line.number("port"), client, clock, requestTimeoutMs });
   };
