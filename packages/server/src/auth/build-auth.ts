@@ -49,7 +49,7 @@ export async function buildAuth({ config, environment, logger }: BuildAuthOption
     providers.push(await TokenProvider.open(config, { clock: environment.clock, logger }));
   }
   providers.push(...(await loadAuthProviders(config, logger)));
-  const registry = new AuthRegistry(providers, { skipAcl: config.skipAcl });
+  const registry = new AuthRegistry(providers, { skipAcl: config.skipAcl, wallMs: () => environment.clock.wallMs() });
   const sessionPasswords = await SessionPasswords.open(config);
   const login = config.clientLogin;
   if (login === undefined) return { registry, sasl: undefined, sessionPasswords };

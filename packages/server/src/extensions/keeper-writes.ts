@@ -103,6 +103,7 @@ class KeeperWrite {
     const sessionError = this.#context.rules.checkSession(this.#request, isEphemeral(op.flags));
     if (sessionError !== ErrorCode.OK) return sessionError;
     if (pathProblem(op.path) !== undefined) return ErrorCode.BADARGUMENTS;
+    if (this.#context.validator.isBarred(op.path, this.#request)) return ErrorCode.NOAUTH;
     switch (type) {
       case ExtendedOp.createIfNotExists:
         return this.#createIfNotExists(op);

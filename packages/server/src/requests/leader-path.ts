@@ -61,6 +61,8 @@ export interface LeaderPathOptions {
   checkSession?(write: OwnedWrite, isEphemeral: boolean): number;
   /** Whether a member is known to run Apache ZooKeeper. Absent on a standalone server. */
   hasApacheMember?(): boolean;
+  /** See `WriteRules`. Absent on a standalone server. */
+  memberWithoutTenants?(): number | undefined;
   /** Computes the digests that transactions carry. */
   crc32: Crc32;
 }
@@ -113,6 +115,8 @@ export class LeaderPath implements WritePath {
           }),
         hasApacheMember: options.hasApacheMember,
         onBadRoles: (problem) => log.warn("refused an invalid roles document", { problem }),
+        memberWithoutTenants: options.memberWithoutTenants,
+        onBadTenant: (path, problem) => log.warn("refused an invalid change of a tenant", { path, problem }),
         isOutOfMemory: (bytes) => memory.refuses(bytes),
         heapBytes: Math.floor(TREE_HEAP_SHARE * server.memory.heapBytes),
         onOutOfHeap: () =>

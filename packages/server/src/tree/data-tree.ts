@@ -27,6 +27,7 @@ import {
 } from "@vivarium/core/protocol";
 import { type AclTable, OPEN_ACL_ID } from "./acl/acl-table.ts";
 import type { Roles } from "./acl/roles.ts";
+import type { Tenants } from "./acl/tenants.ts";
 import type { Crc32 } from "./digest/crc32.ts";
 import { DigestHistory, type DigestMismatch } from "./digest/digest-history.ts";
 import { Exactness } from "./digest/exactness.ts";
@@ -37,14 +38,14 @@ import type { HighCounters } from "./store/high-counters.ts";
 import { NONE, type NodeStore, ROOT } from "./store/node-store.ts";
 import type { OwnedNodes } from "./store/owned-nodes.ts";
 import { PathCursor } from "./store/path-cursor.ts";
-import { type OnRoles, type TxnResult, Znodes } from "./store/znodes.ts";
+import { type PathRuleListeners, type TxnResult, Znodes } from "./store/znodes.ts";
 import type { ChangeRecorder } from "./watches/change-recorder.ts";
 import type { WatchTable } from "./watches/watch-table.ts";
 import { type StepKind, WorkMeter } from "./work-meter.ts";
 
 export type { TxnResult } from "./store/znodes.ts";
 
-export interface DataTreeOptions extends OwnerRules {
+export interface DataTreeOptions extends OwnerRules, PathRuleListeners {
   /** Whether digests are kept and compared (`zookeeper.digest.enabled`). */
   digest: boolean;
   crc32?: Crc32 | undefined;
@@ -56,7 +57,6 @@ export interface DataTreeOptions extends OwnerRules {
   onDigestMismatch?: DigestMismatch | undefined;
   /** The tree with which a digest alarm was closed. If this tree has that digest at that zxid, its earlier mismatches are resolved. */
   acceptedDigest?: ZxidDigest | undefined;
-  onRoles?: OnRoles | undefined;
   /**
    * Called periodically during a long step, such as a large transaction or read. It runs in the middle of that step, so it
    * must not use the tree, nor call anything that does.
@@ -94,6 +94,7 @@ export class DataTree {
   readonly watches: WatchTable;
   readonly owned: OwnedNodes;
   readonly quotas: QuotaStats;
+  readonly tenants: Tenants;
   readonly highCounters: HighCounters;
   readonly digests: DigestHistory;
   readonly txnWork: WorkMeter;
@@ -121,13 +122,14 @@ export class DataTree {
     const rules = { extendedTypes, emulate353Ttl };
     this.txnWork = new WorkMeter(() => options.whileBusy?.("transaction"));
     this.readWork = new WorkMeter(() => options.whileBusy?.("read"));
-    const znodes = new Znodes({ rules, digest, crc32, hashSeed, indexesChildren }, this.txnWork, options.onRoles);
+    const znodes = new Znodes({ rules, digest, crc32, hashSeed, indexesChildren }, this.txnWork, options);
     this.#znodes = znodes;
     this.nodes = znodes.nodes;
     this.acls = znodes.acls;
     this.watches = znodes.watches;
     this.owned = znodes.owned;
     this.quotas = znodes.quotas;
+    this.tenants = znodes.tenants;
     this.highCounters = znodes.highCounters;
     const onMismatch: DigestMismatch = (zxid, expected, actual) => {
       this.exactness.end();
@@ -224,9 +226,9 @@ export class DataTree {
     return count;
   }
 
-  /** Paths that the reaper may delete now. */
+  /** Paths that the reaper may delete now. A tenant's root is never among them. */
   reapCandidates(nowMs: number, options: { maxNeverUsedMs: number }): string[] {
-    return this.owned.reapCandidates(nowMs, options);
+    return this.owned.reapCandidates(nowMs, options).filter((path) => this.tenants.of(path)?.path !== path);
   }
 
   // Transactions

@@ -2,12 +2,21 @@
 
 export type { AuthContext, AuthId, AuthProvider, AuthResult } from "../plugin-api/index.ts";
 export { AclTable, OPEN_ACL_ID } from "./acl/acl-table.ts";
-export { AuthRegistry, bytesOfIds, maskDigests, withIds } from "./acl/auth-registry.ts";
+export {
+  AuthRegistry,
+  bytesOfIds,
+  hasPathRules,
+  isSuperuser,
+  maskDigests,
+  type PathRules,
+  withIds,
+} from "./acl/auth-registry.ts";
 export { DigestProvider, type DigestProviderOptions } from "./acl/digest-provider.ts";
 export { EnsembleProvider } from "./acl/ensemble-provider.ts";
 export { KeyProvider } from "./acl/key-provider.ts";
 export { Roles, RolesError, type Rule } from "./acl/roles.ts";
 export { SaslProvider, type SaslProviderOptions } from "./acl/sasl-provider.ts";
+export { Tenants, type TenantView } from "./acl/tenants.ts";
 export { type AlternativeNameRule, X509Provider, type X509ProviderOptions } from "./acl/x509-provider.ts";
 export { DataTree, type DataTreeOptions, type TxnResult, ZNODE_BYTES } from "./data-tree.ts";
 export { type Crc32, crc32 } from "./digest/crc32.ts";

@@ -1,11 +1,30 @@
 import { utf8Length } from "@vivarium/core/jute";
-import { type ACL, type ClientInfo, ErrorCode, type Id, MAX_ACL_BYTES } from "@vivarium/core/protocol";
+import { type ACL, type ClientInfo, ErrorCode, type Id, MAX_ACL_BYTES, type Tenant } from "@vivarium/core/protocol";
 import type { AuthContext, AuthId, AuthProvider, AuthResult } from "../../plugin-api/index.ts";
 import { PathMap } from "../maps/path-map.ts";
 import type { WorkMeter } from "../work-meter.ts";
 import { EnsembleProvider, type NameCheck } from "./ensemble-provider.ts";
 import { Grants, isAnyone } from "./grants.ts";
+import { Memberships } from "./memberships.ts";
 import type { Roles } from "./roles.ts";
+import { isReserved, type TenantView } from "./tenants.ts";
+
+/** The rules that grant or deny access by path, in addition to the ACLs. */
+export interface PathRules {
+  readonly roles: Roles | null;
+  readonly tenants: TenantView;
+}
+
+/** What a permission check needs to know about a node. */
+export interface ProtectedNode {
+  readonly path: string;
+  readonly acl: readonly ACL[];
+}
+
+/** Whether a permission check needs the node's path. If not, `checkACL` gives the same result as `permits`. */
+export function hasPathRules({ roles, tenants }: PathRules): boolean {
+  return roles !== null || !tenants.isUnused;
+}
 
 const NO_DATA = new Uint8Array(0);
 
@@ -23,11 +42,16 @@ export class AuthRegistry {
   readonly #providers = new PathMap<AuthProvider>();
   readonly #skipAcl: boolean;
   readonly #grants = new Grants(this.#providers);
+  readonly #memberships: Memberships;
 
-  /** `skipAcl` disables all permission checks (`zookeeper.skipACL`). */
-  constructor(providers: Iterable<AuthProvider>, options: { skipAcl?: boolean } = {}) {
+  /**
+   * @param options.skipAcl disables ACLs and roles (`zookeeper.skipACL`), but not the boundaries of tenants
+   * @param options.wallMs returns the time since the Unix epoch. Without it, every membership with an end has ended.
+   */
+  constructor(providers: Iterable<AuthProvider>, options: { skipAcl?: boolean; wallMs?: () => number } = {}) {
     for (const provider of providers) this.#providers.set(provider.scheme, provider);
     this.#skipAcl = options.skipAcl ?? false;
+    this.#memberships = new Memberships(this.#grants, options.wallMs ?? (() => Number.POSITIVE_INFINITY));
   }
 
   provider(scheme: string): AuthProvider | undefined {
@@ -68,6 +92,44 @@ export class AuthRegistry {
   }
 
   /**
+   * Whether a connection with these IDs has any of the permissions in `perms` on a node. It needs them from the ACL, and also
+   * from a role if there are roles. In a tenant's subtree, it must be a member instead of having a role.
+   * @param work required for a request that can check many ACLs
+   */
+  permits(rules: PathRules, node: ProtectedNode, perms: number, authInfo: readonly Id[], work?: WorkMeter): boolean {
+    const { roles, tenants } = rules;
+    const { path, acl } = node;
+    if (!tenants.isUnused) {
+      const tenant = tenants.of(path);
+      if (tenant !== undefined) return this.permitsInTenant(tenant, acl, perms, authInfo, work);
+      if (isReserved(tenants, path)) return isSuperuser(authInfo);
+    }
+    return (
+      this.checkACL(acl, perms, authInfo, work) && (roles === null || this.checkRoles(roles, path, perms, authInfo))
+    );
+  }
+
+  /** Like {@link permits}, for a node that is known to lie in this tenant's subtree. */
+  permitsInTenant(tenant: Tenant, acl: readonly ACL[], perms: number, ids: readonly Id[], work?: WorkMeter): boolean {
+    if (!this.isMember(tenant, ids)) return isSuperuser(ids);
+    if (this.checkACL(acl, perms, ids, work)) return true;
+    return (this.#memberships.permsByUserName(tenant, acl, ids, work) & perms) !== 0;
+  }
+
+  /** Whether tenants keep a connection out of a path. It then gets NOAUTH, whether or not the node exists. */
+  isBarred(tenants: TenantView, path: string, authInfo: readonly Id[]): boolean {
+    const tenant = tenants.of(path);
+    return (
+      (tenant === undefined ? isReserved(tenants, path) : !this.isMember(tenant, authInfo)) && !isSuperuser(authInfo)
+    );
+  }
+
+  /** Whether one of these IDs is a member of the tenant now. Being the superuser does not make a connection a member. */
+  isMember(tenant: Tenant, authInfo: readonly Id[]): boolean {
+    return this.#memberships.isMember(tenant, authInfo);
+  }
+
+  /**
    * Whether the ACL grants any of the permissions in `perms` to a connection with these IDs.
    * @param work required for a request that can check many ACLs
    */
@@ -85,9 +147,9 @@ export class AuthRegistry {
     return this.isExemptFromRoles(authInfo);
   }
 
-  /** Whether these IDs bypass all permission checks. */
+  /** Whether these IDs bypass ACLs and roles. */
   isExemptFromRoles(authInfo: readonly Id[]): boolean {
-    return this.#skipAcl || isSuper(authInfo);
+    return this.#skipAcl || isSuperuser(authInfo);
   }
 
   /** Validates and expands an ACL from a client. Returns the ACL to store, or an ErrorCode. */
@@ -103,7 +165,7 @@ export class AuthRegistry {
         if (authenticated.length === 0 || expandedBytes > MAX_ACL_BYTES) return ErrorCode.INVALIDACL;
         for (const id of authenticated) fixed.push({ perms: entry.perms, id });
       } else {
-        const errorCode = this.#validateId(entry.id);
+        const errorCode = this.validateId(entry.id);
         if (errorCode !== ErrorCode.OK) return errorCode;
         fixed.push(entry);
       }
@@ -119,7 +181,7 @@ export class AuthRegistry {
    * Returns an ErrorCode for the ID of an ACL entry. A null ID is a marshalling error for a known scheme, and an
    * invalid ACL otherwise.
    */
-  #validateId({ scheme, id }: Id): number {
+  validateId({ scheme, id }: Id): number {
     if (scheme === null) return ErrorCode.INVALIDACL;
     const provider = this.#providers.get(scheme);
     if (id === null) return provider || scheme === "world" ? ErrorCode.MARSHALLINGERROR : ErrorCode.INVALIDACL;
@@ -167,7 +229,7 @@ export function maskDigests(acl: readonly ACL[]): ACL[] {
   });
 }
 
-function isSuper(authInfo: readonly Id[]): boolean {
+export function isSuperuser(authInfo: readonly Id[]): boolean {
   for (const id of authInfo) if (id.scheme === "super") return true;
   return false;
 }

@@ -78,7 +78,7 @@ export class MultiDraft {
   rollback(): void {
     const { draft, records, validator } = this.#context;
     records.rollback(draft.header.zxid);
-    validator.pendingRoles.rollback(draft.header.zxid);
+    validator.rollback(draft.header.zxid);
     draft.writer.truncate(this.#bodyStart);
     draft.hints = undefined;
   }

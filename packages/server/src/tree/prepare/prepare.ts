@@ -135,7 +135,7 @@ export class Prepare {
   /** To be called once a transaction is applied to the tree. */
   applied(zxid: Zxid): void {
     this.#records.applied(zxid);
-    this.#validator.pendingRoles.applied(zxid);
+    this.#validator.applied(zxid);
   }
 
   #prepareBody(request: WriteRequest): TxnBody | number {

@@ -21,6 +21,10 @@ export interface WriteRules extends OwnerRules {
   hasApacheMember?: (() => boolean) | undefined;
   /** Called with the reason when a role definition is rejected. */
   onBadRoles?: (problem: string) => void;
+  /** Returns the ID of a member that is known not to enforce tenants, if there is one. */
+  memberWithoutTenants?: (() => number | undefined) | undefined;
+  /** Called with the reason when a write to /zookeeper/tenants is rejected. */
+  onBadTenant?: (path: string, problem: string) => void;
   /** Whether there is too little memory for the tree to grow by `bytes`. Such a write fails with QUOTAEXCEEDED. */
   isOutOfMemory?: (bytes: number) => boolean;
   /**

@@ -28,14 +28,18 @@ import {
   type TxnBody,
   type TxnHeader,
   ttlOwner,
+  type Zxid,
 } from "@vivarium/core/protocol";
 import { type AuthRegistry, bytesOfAcl } from "../acl/auth-registry.ts";
 import { Roles, RolesError } from "../acl/roles.ts";
+import { isInTenantsNode } from "../acl/tenants.ts";
 import type { DataTree } from "../data-tree.ts";
 import type { Hints } from "../hints.ts";
 import { Kind } from "../store/node-record.ts";
 import type { ChangeRecord, ChangeRecords } from "./change-records.ts";
 import { PendingRoles } from "./pending-roles.ts";
+import { PendingTenants } from "./pending-tenants.ts";
+import { TenantWrites } from "./tenant-writes.ts";
 import type { TxnDraft } from "./txn-draft.ts";
 import { WriteLimits } from "./write-limits.ts";
 import type { WriteOp, WriteRequest } from "./write-request.ts";
@@ -58,7 +62,10 @@ export interface WriteValidatorOptions {
  * @see PrepRequestProcessor.pRequest2Txn
  */
 export class WriteValidator {
-  readonly pendingRoles = new PendingRoles();
+  /** The tenants for the next operation. */
+  readonly tenants: PendingTenants;
+  readonly #tenantWrites: TenantWrites;
+  readonly #pendingRoles = new PendingRoles();
   readonly #tree: DataTree;
   readonly #records: ChangeRecords;
   readonly #auth: AuthRegistry;
@@ -70,18 +77,41 @@ export class WriteValidator {
     this.#records = options.records;
     this.#auth = options.auth;
     this.#rules = options.rules;
+    this.tenants = new PendingTenants(options.tree.tenants, options.tree.hashSeed);
+    this.#tenantWrites = new TenantWrites({ ...options, tenants: this.tenants });
     this.#limits = new WriteLimits(options);
   }
 
   /** Returns the transaction body, or the ErrorCode with which the operation is rejected. */
   perform(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
-    return op.path === ROLES_PATH ? this.#performOnRoles(op, request, draft) : this.#perform(op, request, draft);
+    if (op.path === ROLES_PATH) return this.#performOnRoles(op, request, draft);
+    if (this.tenants.isUnused && !isInTenantsNode(op.path)) return this.#perform(op, request, draft);
+    const body = this.#tenantWrites.check(op, request) || this.#perform(op, request, draft);
+    if (typeof body !== "number") this.#tenantWrites.accepted(body, draft.header.zxid);
+    return body;
+  }
+
+  /** The roles for the next operation. */
+  get roles(): Roles | null {
+    return this.#pendingRoles.latest(this.#tree.roles);
+  }
+
+  /** Call once a transaction is applied to the tree. */
+  applied(zxid: Zxid): void {
+    this.#pendingRoles.applied(zxid);
+    this.tenants.applied(zxid);
+  }
+
+  /** Discards the changes of a multi that has failed. */
+  rollback(zxid: Zxid): void {
+    this.#pendingRoles.rollback(zxid);
+    this.tenants.rollback(zxid);
   }
 
   #performOnRoles(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
     const body = this.#checkRolesChange(op, request) || this.#perform(op, request, draft);
     if (typeof body === "number" || op.type === OpCode.check || op.type === OpCode.setACL) return body;
-    this.pendingRoles.add(draft.header.zxid, "data" in body ? Roles.parse(body.data) : null);
+    this.#pendingRoles.add(draft.header.zxid, "data" in body ? Roles.parse(body.data) : null);
     return body;
   }
 
@@ -117,6 +147,7 @@ export class WriteValidator {
     if (pathProblem(path) !== undefined) return ErrorCode.BADARGUMENTS;
     const node = this.#records.absent(path, isSequential(op.flags) ? undefined : op);
     if (node === undefined) return ErrorCode.NODEEXISTS;
+    if (this.#tenantWrites.protectsRoot(path, request.authInfo)) return ErrorCode.NOAUTH;
     if (parent.kind === Kind.ephemeral) return ErrorCode.NOCHILDRENFOREPHEMERALS;
     if (isQuotaNode(path) && !isValidQuotaNode(path, op.data)) return ErrorCode.BADARGUMENTS;
     const dataLength = op.data === null ? 0 : op.data.length;
@@ -179,6 +210,7 @@ export class WriteValidator {
     const parent = this.#records.parentOf(op.path);
     if (parent === undefined) return ErrorCode.NONODE;
     if (!this.hasPermission(parent, Perms.DELETE, request)) return ErrorCode.NOAUTH;
+    if (this.#tenantWrites.protectsRoot(op.path, request.authInfo)) return ErrorCode.NOAUTH;
     const node = this.#records.find(op.path);
     if (node === undefined) return ErrorCode.NONODE;
     if (!isExpected(node.version, op.version)) return ErrorCode.BADVERSION;
@@ -196,6 +228,7 @@ export class WriteValidator {
     if (node === undefined) return ErrorCode.NONODE;
     if (node.numChildren > 0) return ErrorCode.NOTEMPTY;
     if (!this.#isReapable(node, draft.header.time)) return ErrorCode.BADVERSION;
+    if (this.#tenantWrites.protectsRoot(op.path, [])) return ErrorCode.NOAUTH;
     const parent = this.#records.parentOf(op.path);
     if (parent === undefined) return ErrorCode.NONODE;
     return this.#remove(OpCode.deleteContainer, node, parent, draft);
@@ -300,9 +333,12 @@ export class WriteValidator {
   }
 
   hasPermission(node: ChangeRecord, perms: number, { authInfo }: WriteRequest): boolean {
-    const roles = this.pendingRoles.latest(this.#tree.roles);
-    if (!this.#auth.checkACL(node.acl, perms, authInfo, this.#tree.txnWork)) return false;
-    return roles === null || this.#auth.checkRoles(roles, node.path, perms, authInfo);
+    return this.#auth.permits(this, node, perms, authInfo, this.#tree.txnWork);
+  }
+
+  /** Whether tenants keep the request's client out of a path, whose node need not exist. */
+  isBarred(path: string, { authInfo }: WriteRequest): boolean {
+    return !this.tenants.isUnused && this.#auth.isBarred(this.tenants, path, authInfo);
   }
 
   /**

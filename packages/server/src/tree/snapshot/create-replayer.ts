@@ -72,7 +72,7 @@ export class CreateReplayer {
 
   /**
    * Starts a batch for the parent of a create. The parent's path ends at `end`. Returns false if the parent is missing, or
-   * if it is /zookeeper or below, where nodes define quotas and roles.
+   * if it is /zookeeper or below, where nodes define quotas, roles and tenants.
    */
   #changeParent({ bytes, view, pathAt }: PlainCreate, end: number): boolean {
     const { index, nodes, digests, memory } = this.#parts;

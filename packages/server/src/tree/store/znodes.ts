@@ -18,6 +18,7 @@ import {
 } from "@vivarium/core/protocol";
 import { AclTable, OPEN_ACL_ID } from "../acl/acl-table.ts";
 import { Roles, RolesError } from "../acl/roles.ts";
+import { isInTenantsNode, Tenants } from "../acl/tenants.ts";
 import { crc32OfView } from "../digest/crc32.ts";
 import type { Hints } from "../hints.ts";
 import { QuotaStats } from "../quota-stats.ts";
@@ -35,6 +36,7 @@ import { NONE, type NodeId, type NodeStore, ROOT } from "./node-store.ts";
 import { OwnedNodes } from "./owned-nodes.ts";
 import { PathCache } from "./path-cache.ts";
 import { extendHash } from "./path-index.ts";
+import { type OnInvalidTenant, TenantLoader } from "./tenant-loader.ts";
 
 export interface TxnResult {
   /**
@@ -62,7 +64,12 @@ export interface NodeWalk {
 }
 
 /** Called with the new roles (null for none), and with the parse error if their definition is invalid. */
-export type OnRoles = (roles: Roles | null, problem: string | undefined) => void;
+type OnRoles = (roles: Roles | null, problem: string | undefined) => void;
+
+export interface PathRuleListeners {
+  onRoles?: OnRoles | undefined;
+  onInvalidTenant?: OnInvalidTenant | undefined;
+}
 
 const SLASH = 0x2f;
 /** Copies of Stats share buffers, because allocating a buffer costs more than applying an operation. */
@@ -86,11 +93,13 @@ export class Znodes {
   readonly highCounters: HighCounters;
   /** Null if the tree has no roles. */
   roles: Roles | null = null;
+  readonly tenants: Tenants;
   recorder: ChangeRecorder | null = null;
   readonly walks = new Set<NodeWalk>();
   readonly #parts: NodeParts;
   readonly #changes: NodeChanges;
   readonly #onRoles: OnRoles | undefined;
+  readonly #tenantLoader: TenantLoader;
   #loader: NodeLoader | undefined;
   readonly #lastParent = new PathCache();
   /** The buffer for the results of `statOf`. The bytes before `#statsEnd` are in use. */
@@ -99,7 +108,7 @@ export class Znodes {
   #path = new Uint8Array(1024);
   #pathView = new DataView(this.#path.buffer);
 
-  constructor(options: NodeOptions, work: WorkMeter, onRoles?: OnRoles) {
+  constructor(options: NodeOptions, work: WorkMeter, { onRoles, onInvalidTenant }: PathRuleListeners = {}) {
     this.#onRoles = onRoles;
     this.#parts = new NodeParts(options);
     this.#changes = new NodeChanges(this.#parts);
@@ -109,6 +118,8 @@ export class Znodes {
     this.watches = new WatchTable(options.hashSeed, work);
     this.owned = new OwnedNodes(this.#parts);
     this.quotas = new QuotaStats(this.nodes, this.#changes, options.hashSeed);
+    this.tenants = new Tenants(options.hashSeed);
+    this.#tenantLoader = new TenantLoader(this.nodes, this.tenants, onInvalidTenant);
   }
 
   create(
@@ -154,6 +165,7 @@ export class Znodes {
     if (path.startsWith(QUOTA_PATH)) result.stat = this.statOf(node);
     this.quotas.created(path, data === null ? 0 : data.length);
     if (path === ROLES_PATH) this.#rolesChanged(zxid);
+    if (isInTenantsNode(path)) this.#tenantLoader.changed(path);
     this.recorder?.changed(EventType.NodeCreated, path, zxid, aclId, nodes.aclId(parent));
     if (!this.watches.isEmpty) {
       this.watches.trigger(path, EventType.NodeCreated, zxid, aclId);
@@ -204,6 +216,7 @@ export class Znodes {
     this.#removeNode(node, pathEnd);
     this.quotas.deleted(path, dataLength);
     if (path === ROLES_PATH) this.#rolesChanged(zxid);
+    if (isInTenantsNode(path)) this.#tenantDeleted(path, zxid);
     this.recorder?.changed(EventType.NodeDeleted, path, zxid, aclId, nodes.aclId(parent));
     if (!this.watches.isEmpty) {
       this.watches.trigger(path, EventType.NodeDeleted, zxid, aclId);
@@ -271,6 +284,7 @@ export class Znodes {
     this.#changes.setData(node, body, stamp, known);
     this.quotas.resized(path, (data === null ? 0 : data.length) - before);
     if (path === ROLES_PATH) this.#rolesChanged(stamp.zxid);
+    if (isInTenantsNode(path)) this.#tenantLoader.changed(path);
     const aclId = nodes.aclId(node);
     this.recorder?.changed(EventType.NodeDataChanged, path, stamp.zxid, aclId, OPEN_ACL_ID);
     this.watches.trigger(path, EventType.NodeDataChanged, stamp.zxid, aclId);
@@ -291,6 +305,12 @@ export class Znodes {
     const before = this.nodes.aclId(node);
     this.#changes.setAcl(node, aclId, aversion);
     this.acls.release(before);
+  }
+
+  /** Earlier events are not replayed, because nothing would keep those of the tenant's subtree from other clients. */
+  #tenantDeleted(path: string, zxid: Zxid): void {
+    this.recorder?.forgetThrough(zxid);
+    this.#tenantLoader.changed(path);
   }
 
   /** Earlier events are not replayed, because the new roles could reveal them to a client that had no access. */
@@ -366,6 +386,7 @@ export class Znodes {
     this.#loader = undefined;
     this.quotas.reload();
     this.#readRoles();
+    this.#tenantLoader.reload();
     this.acls.dropUnused();
   }
 
