@@ -54,6 +54,9 @@ export async function locateMembers(
 
 const SERVER_ID_SHIFT = 56n;
 
+/** Returns the id of the server that created a session. */
+export const serverIdOf = (sessionId: bigint): number => Number(BigInt.asUintN(64, sessionId) >> SERVER_ID_SHIFT);
+
 async function readServerId(host: string, { tls, signal, timeoutMs }: LocateOptions): Promise<number | undefined> {
   try {
     const zk = await connect(host, {
@@ -65,7 +68,7 @@ async function readServerId(host: string, { tls, signal, timeoutMs }: LocateOpti
     });
     const id = zk.session?.id;
     await zk.close({ signal, timeoutMs });
-    return id === undefined ? undefined : Number(BigInt.asUintN(64, id) >> SERVER_ID_SHIFT);
+    return id === undefined ? undefined : serverIdOf(id);
   } catch (error) {
     if (error instanceof AbortError) throw error;
     return undefined;

@@ -1,13 +1,14 @@
 /** The usage of all tenants. Each server counts only its own clients, so this opens a session on every member. */
 
+import { errorMessage } from "@vivarium/core/base";
 import { TENANT_REPORT_PATH, type TenantReport, type TenantUsage, VIRTUAL_CZXID } from "@vivarium/core/protocol";
 import { NodeClock } from "@vivarium/core/runtime";
 import { formatHost, parseConnectString } from "./connect-string.ts";
 import { memberClientAddress } from "./ensemble-config.ts";
 import type { EnsembleMember } from "./ensemble-members.ts";
 import { NoNodeError, RequestError } from "./errors.ts";
-import { locateMembers } from "./locate-members.ts";
-import { type ClientOptions, NO_CONNECT_WARNING } from "./options.ts";
+import { locateMembers, serverIdOf } from "./locate-members.ts";
+import type { ClientOptions } from "./options.ts";
 import { ZooKeeper } from "./zookeeper.ts";
 
 export interface TenantsViewOptions {
@@ -67,11 +68,11 @@ export async function viewTenants(zk: ZooKeeper, options: TenantsViewOptions): P
   // Fails before any session is opened for a caller who is not the superuser.
   await readReport(zk, timeoutMs);
   const { members } = await zk.getConfig({ timeoutMs });
-  const [seed] = parseConnectString(hosts).hosts;
+  const seeds = parseConnectString(hosts).hosts.map(formatHost);
   const answers =
     members.length === 0
-      ? [await sample(zk, { id: null, address: seed === undefined ? null : formatHost(seed) }, options)]
-      : await Promise.all((await targetsOf(members, options)).map((target) => queryMember(target, options)));
+      ? [await sample(zk, { id: null, address: seeds[0] ?? null }, options)]
+      : await queryMembers(await targetsOf(members, seeds, options), seeds, options);
   const usageByName = Map.groupBy(
     answers.flatMap(({ tenants }) => tenants),
     ({ name }) => name,
@@ -84,9 +85,12 @@ export async function viewTenants(zk: ZooKeeper, options: TenantsViewOptions): P
   };
 }
 
-async function targetsOf(members: readonly EnsembleMember[], options: TenantsViewOptions): Promise<Target[]> {
+async function targetsOf(
+  members: readonly EnsembleMember[],
+  seeds: readonly string[],
+  options: TenantsViewOptions,
+): Promise<Target[]> {
   const { hosts, client, timeoutMs } = options;
-  const seeds = parseConnectString(hosts).hosts.map(formatHost);
   // If the caller reaches a client port with TLS, the ports accept both (`client.portUnification`).
   const isUnified = members.some((member) => {
     const address = memberClientAddress(member);
@@ -101,24 +105,41 @@ async function targetsOf(members: readonly EnsembleMember[], options: TenantsVie
   return members.map(({ id }, index) => ({ id, address: addresses[index] ?? null }));
 }
 
-async function queryMember(target: Target, options: TenantsViewOptions): Promise<Answer> {
+/** A configured address can be out of the caller's reach, as behind NAT. Its own addresses then stand in. */
+async function queryMembers(
+  targets: readonly Target[],
+  seeds: readonly string[],
+  options: TenantsViewOptions,
+): Promise<Answer[]> {
+  const answers = await Promise.all(targets.map((target) => queryServer(target, options)));
+  if (answers.every(({ server }) => server.state !== "no answer")) return answers;
+  const otherSeeds = seeds.filter((seed) => !targets.some(({ address }) => address === seed));
+  const others = await Promise.all(otherSeeds.map((address) => queryServer({ id: null, address }, options)));
+  return answers.map((answer) => {
+    const { id, state } = answer.server;
+    return (state === "no answer" && others.find(({ server }) => server.id === id)) || answer;
+  });
+}
+
+/** Reads a server's report in a new session. If the target has no id, the session supplies it. */
+async function queryServer(target: Target, options: TenantsViewOptions): Promise<Answer> {
   const { client, timeoutMs } = options;
   if (target.address === null)
     return failure(target, "no answer", "has an unknown client port; add its address to the connect string");
-  const zk = new ZooKeeper(target.address, {
+  const unreachable = new AbortController();
+  await using zk = new ZooKeeper(target.address, {
     ...client,
-    ...NO_CONNECT_WARNING,
     renewSession: false,
     hostTimeoutMs: timeoutMs,
+    // A delay means that every address of the host has been tried.
+    onSessionEvent: (event) => event.type === "connectFailed" && event.retryInMs > 0 && unreachable.abort(event.error),
   });
   try {
-    await zk.connected({ timeoutMs });
-    return await sample(zk, target, options);
+    await zk.connected({ timeoutMs, signal: unreachable.signal });
+    return await sample(zk, { ...target, id: target.id ?? serverIdOf(zk.session.id) }, options);
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
-    return failure(target, "no answer", `did not report: ${error.message}`);
-  } finally {
-    await zk.close();
+    return failure(target, "no answer", `did not report: ${errorMessage(unreachable.signal.reason ?? error)}`);
   }
 }
 

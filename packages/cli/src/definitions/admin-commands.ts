@@ -13,6 +13,7 @@ import {
   serverOption,
   timeoutOption,
 } from "./shared-options.ts";
+import { defineTenantCommands } from "./tenant-commands.ts";
 
 /**
  * Declares the commands that administer an ensemble.
@@ -29,6 +30,7 @@ export function defineAdminCommands(root: LazyCommand, workloads: readonly Workl
     .argument("[command...]")
     .addOptions(serverOption(), jsonOption(), explicitAuthFileOption(), ...identityOptions());
   defineMemberCommand(root);
+  defineTenantCommands(root);
   defineAclCommand(root);
   root
     .command("hash-password")

@@ -2,6 +2,7 @@
 export { restoreCommands } from "./commands/import-export.ts";
 export { commands } from "./commands/index.ts";
 export { commandsPage } from "./commands/reference-page.ts";
+export { mapPipelined, walk } from "./commands/walk.ts";
 export { clientIdentity, firstLine, type IdentityOptions, identityFlags } from "./identity.ts";
 export type { JavaClient } from "./java-client.ts";
 export { readLines } from "./language/read-lines.ts";

@@ -72,12 +72,17 @@ export function formatTenant({ path, members, limits, isRemoved }: Tenant): stri
   return JSON.stringify({ version: FORMAT_VERSION, path, members, limits, isRemoved });
 }
 
-/** Parses the text of the node `name` below {@link TENANTS_PATH}. @throws TenantError */
-export function parseTenant(name: string, text: string): Tenant {
+/** @throws TenantError */
+export function checkTenantName(name: string): void {
   if (!/^[a-z0-9][a-z0-9_-]{0,62}$/i.test(name))
     throw new TenantError(
       "a tenant's name must have 1 to 63 letters, digits, - or _, and start with a letter or digit",
     );
+}
+
+/** Parses the text of the node `name` below {@link TENANTS_PATH}. @throws TenantError */
+export function parseTenant(name: string, text: string): Tenant {
+  checkTenantName(name);
   const { version, path, members, limits, isRemoved } = fieldsOf("the definition", parseJson(text), [
     "version",
     "path",

@@ -4,6 +4,10 @@ import type { ServerConfig } from "@vivarium/server/internal/config";
 import { DataDirectories, readVoteRestriction } from "@vivarium/server/internal/storage";
 import type { VerifiedData } from "./verify-data.ts";
 
+/** No `--ignore` overrides this, because a tenant's znodes usually have open ACLs. */
+export const TENANTS_PROBLEM =
+  "Apache ZooKeeper cannot enforce tenants, so their data would be open. Protect it with ACLs, and run vivarium tenant remove NAME --release-data for each tenant, including removed ones.";
+
 /** Reports the protections of this server that Apache ZooKeeper would ignore without an error. */
 export async function lostProtections(config: ServerConfig, { hasRoles }: VerifiedData): Promise<string[]> {
   const problems: string[] = [];

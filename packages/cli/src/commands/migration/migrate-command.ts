@@ -19,7 +19,7 @@ import { blockersFromIgnoredLines, blockersFromRecordSize } from "./apache-prope
 import { checkCapacity } from "./check-capacity.ts";
 import { type Owner, ownerToRunAs, rootOwnedFiles } from "./data-owner.ts";
 import { blockersFromCommand, lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
-import { lostProtections } from "./lost-protections.ts";
+import { lostProtections, TENANTS_PROBLEM } from "./lost-protections.ts";
 import { addPrometheusNames, planPrometheusNames } from "./prometheus-names.ts";
 import { adminServerNote, checkInstalledRelease, containerNote } from "./release-differences.ts";
 import { implementationOf, remainingSteps } from "./remaining-steps.ts";
@@ -167,6 +167,7 @@ async function migrate(
     // No protection is lost silently, because Apache ZooKeeper does not start without the JAAS sections.
     if (config.quorumSaslEnabled && config.quorumPassword !== undefined)
       blockers.push(...blockersOf("settings", [QUORUM_PASSWORD_PROBLEM]));
+    if (data.hasTenants) blockers.push({ check: null, message: TENANTS_PROBLEM });
     blockers.push(...blockersOf("protections", await lostProtections(config, data)));
     const { checkHostsForApache } = await import("@vivarium/server/internal/tls");
     const defaultsToReverseDns = isApache39(installed);

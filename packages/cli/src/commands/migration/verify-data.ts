@@ -29,6 +29,8 @@ export interface VerifiedData {
   readonly largestRecordBytes: number;
   readonly hasTtlNodes: boolean;
   readonly hasRoles: boolean;
+  /** Whether a tenant is defined, even a removed one. */
+  readonly hasTenants: boolean;
   /** The schemes used in the nodes' ACLs, sorted. */
   readonly aclSchemes: readonly string[];
 }
@@ -89,6 +91,7 @@ export async function verifyData(config: VerifyConfig, through: Zxid): Promise<V
     hasOtherLocale: tree.digests.hasMatchedOtherLocale,
     largestRecordBytes,
     hasRoles: tree.nodes.findPath(ROLES_PATH) !== NONE,
+    hasTenants: !tree.tenants.isEmpty,
     ...featuresOf(tree, config),
   };
 }
