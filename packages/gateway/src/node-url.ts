@@ -58,6 +58,6 @@ const name = `(\\.{0,2}[${nameCharacter}][${nameCharacter}.]*|\\.{3,}[${nameChar
 /** Path patterns for the OpenAPI document only. `pathProblem` validates paths, with better error messages. */
 export const NODE_PATH = {
   belowRoot: `^(/${name})+$`,
-  withoutSlash: `^${name}(/${name})*$`,
+  withoutSlash: `^(${name}(/${name})*)?$`,
   prefix: `^[${nameCharacter}.]*$`,
 };

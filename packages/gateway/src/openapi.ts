@@ -7,7 +7,7 @@ const NODE_PARAMETER = {
   in: "path",
   required: true,
   schema: { type: "string", pattern: NODE_PATH.withoutSlash },
-  description: "The znode path without its leading slash. Slashes need not be encoded.",
+  description: "The znode path without its leading slash. Slashes may be encoded or not. The root's path is empty.",
 };
 /** Patterns of the path parameters, by name. */
 const PATH_PARAMETER_PATTERNS: Readonly<Record<string, string>> = {
@@ -15,6 +15,8 @@ const PATH_PARAMETER_PATTERNS: Readonly<Record<string, string>> = {
   session: "^0x[0-9a-f]{1,16}$",
 };
 const PROBLEM = { $ref: "#/components/schemas/Problem" };
+/** OpenAPI 3.1 lets raw bytes go without a schema, but generators then omit the body or the whole operation. */
+const BYTES = { "application/octet-stream": { schema: { type: "string", format: "binary" } } };
 
 /** Problem details (RFC 9457), extended with ZooKeeper's error information. */
 const Problem = z.looseObject({
@@ -60,7 +62,8 @@ export function openApiDocument(routes: readonly AnyRoute[]): object {
   };
 }
 
-function operationOf({ summary, takesNodePath, address, query, headers = {}, body, responses }: AnyRoute): object {
+function operationOf(route: AnyRoute): object {
+  const { operationId, summary, takesNodePath, address, query, headers = {}, body, responses } = route;
   const named = address.matchAll(/\{(\w+)\}/g);
   const inPath = [...named].map(([, name = ""]) => ({
     name,
@@ -76,6 +79,7 @@ function operationOf({ summary, takesNodePath, address, query, headers = {}, bod
     schema: { type: "string", ...(pattern === undefined ? {} : { pattern }) },
   }));
   return {
+    operationId,
     summary,
     parameters: [...(takesNodePath === true ? [NODE_PARAMETER] : []), ...inPath, ...parametersOf(query), ...inHeaders],
     ...(body === undefined ? {} : { requestBody: { required: body !== "bytes", content: bodyOf(body) } }),
@@ -100,16 +104,26 @@ function parametersOf(query: z.ZodType | undefined): object[] {
 }
 
 function bodyOf(body: z.ZodType | "bytes"): object {
-  if (body === "bytes") return { "application/octet-stream": {} };
+  if (body === "bytes") return BYTES;
   return { "application/json": { schema: schemaOf(body) } };
 }
 
-function responseOf({ doc, schema, contentType }: ResponseDoc): object {
+function responseOf({ doc, schema, isBytes, events, headers = {} }: ResponseDoc): object {
+  // Some generators use only the first type. They send no Accept header, and cannot read a stream.
   const content = {
-    ...(contentType !== undefined && { [contentType]: {} }),
+    ...(isBytes === true && BYTES),
     ...(schema !== undefined && { "application/json": { schema: schemaOf(schema) } }),
+    ...(events !== undefined && { "text/event-stream": { schema: schemaOf(events) } }),
   };
-  return { description: doc, ...(Object.keys(content).length > 0 && { content }) };
+  const described = Object.entries(headers).map(([name, description]) => [
+    name,
+    { description, schema: { type: "string" } },
+  ]);
+  return {
+    description: doc,
+    ...(described.length > 0 && { headers: Object.fromEntries(described) }),
+    ...(Object.keys(content).length > 0 && { content }),
+  };
 }
 
 /** Converts a schema to JSON Schema. It describes the input that a client sends, before defaults and transforms. */

@@ -72,16 +72,22 @@ export interface ResponseDoc {
   readonly doc: string;
   /** The schema of a JSON response. */
   readonly schema?: z.ZodType;
-  /** The content type of any other response. */
-  readonly contentType?: string;
+  /** Marks a response whose body is a znode's raw data, unless the request asks for JSON. */
+  readonly isBytes?: boolean;
+  /** The schema of each event's JSON, if the response is a stream of server-sent events. */
+  readonly events?: z.ZodType;
+  /** The descriptions of the response's headers, by name. */
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 type ResponseDocs = Readonly<Record<number, ResponseDoc>>;
 
-/** The JSON that a route may send: that of its response schemas, or any if it declares only other content types. */
-type DeclaredJson<Doc> = Doc extends { readonly schema: infer Schema extends z.ZodType } ? JsonOf<Schema> : object;
+/** The JSON that a route may send: that of its response schemas. */
+type DeclaredJson<Doc> = Doc extends { readonly schema: infer Schema extends z.ZodType } ? JsonOf<Schema> : never;
 
 interface RouteDescription {
+  /** The function's name in a generated client. Renaming it breaks the programs that use one. */
+  readonly operationId: string;
   readonly method: Method;
   readonly address: string;
   /** Whether a znode path follows the route's prefix. */
@@ -135,6 +141,11 @@ export function bytesRoute<Query extends z.ZodType = typeof NoQuery>(
 ): AnyRoute {
   return { query: NoQuery, ...definition, body: "bytes" } as unknown as AnyRoute;
 }
+
+/** The request header of every route that can create an ephemeral node. */
+export const sessionHeader = {
+  "Zookeeper-Session": { doc: "The ID of the session that owns a new ephemeral node. See /v1/sessions." },
+};
 
 /** A boolean query parameter. */
 export const flag = z.enum(["true", "false"]).transform((text) => text === "true");

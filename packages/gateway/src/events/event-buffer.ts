@@ -1,3 +1,5 @@
+import type { NodeEvent } from "./node-event.ts";
+
 /** Identifies an event by its transaction and its index within that transaction. */
 export interface EventId {
   readonly zxid: number;
@@ -113,7 +115,7 @@ export function eventBytes(id: EventId, json: string): Uint8Array {
 }
 
 /** Decodes an event encoded by `eventBytes`. */
-export function eventOf({ bytes }: Entry): unknown {
+export function eventOf({ bytes }: Entry): NodeEvent {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8");
   return JSON.parse(text.slice(text.indexOf("{")));
 }

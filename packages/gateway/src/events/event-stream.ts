@@ -24,7 +24,7 @@ export function eventStream(
   readers: readonly EventReader[],
   ready: { readonly id: EventId; readonly event: object },
   chargeTarget: ChargeTarget,
-): Reply {
+): Reply<never> {
   const stream = (socket: Socket) => {
     if (socket.destroyed) return;
     socket.write(Buffer.concat([RETRY, eventBytes(ready.id, JSON.stringify(ready.event))]));

@@ -1,9 +1,18 @@
-import type { NodeResponse } from "../node-json.ts";
+import { z } from "zod";
+import { dataShape, StatSchema } from "../node-json.ts";
 import type { JsonOf } from "../reply.ts";
 
-/** The JSON of an event. It has the Stat and data of its znode if the gateway could read them. */
-export interface NodeEvent extends Partial<JsonOf<typeof NodeResponse>> {
-  readonly type: "ready" | "created" | "dataChanged" | "childrenChanged" | "deleted" | "gap";
-  /** Only the `ready` event of a stream for several znodes has no path. */
-  readonly path: string;
-}
+export const NodeEventSchema = z.object({
+  type: z
+    .enum(["ready", "created", "dataChanged", "childrenChanged", "deleted", "gap"])
+    .describe("A stream starts with ready. After a gap, events were missed: read the nodes again."),
+  path: z.string(),
+  stat: StatSchema.optional(),
+  ...dataShape,
+});
+
+/**
+ * The JSON of an event. It has the Stat and data of its znode if the gateway could read them. Only the `ready` event of a
+ * stream for several znodes has no path.
+ */
+export type NodeEvent = JsonOf<typeof NodeEventSchema>;

@@ -38,11 +38,13 @@ export function aclOf(entries: readonly z.output<typeof Entry>[]): ACL[] {
 const aclEtagOf = ({ czxid, aversion }: Stat, suffix = ""): string => `"${czxid}-${aversion}${suffix}"`;
 /** Distinguishes the response with masked password hashes. A write ignores it. */
 const MASKED = ".masked";
+const etagDoc = { ETag: "The value for If-Match in a PUT of the ACL." };
 
 export const aclJson = (entries: readonly ACL[]): z.output<typeof Entry>[] =>
   entries.map(({ perms, id }) => ({ scheme: id.scheme ?? "", id: id.id ?? "", perms: lettersOf(perms) }));
 
 const read = route({
+  operationId: "getAcl",
   method: "GET",
   address,
   takesNodePath: true,
@@ -50,8 +52,9 @@ const read = route({
   query: z.strictObject(consistencyParameters),
   responses: {
     200: {
-      doc: "The ACL. Without the admin permission, password hashes are masked as x and cannot be written back. Use its ETag for a conditional PUT.",
+      doc: "The ACL. Without the admin permission, password hashes are masked as x and cannot be written back.",
       schema: AclList,
+      headers: etagDoc,
     },
   },
   async run({ zk, path, query }) {
@@ -62,6 +65,7 @@ const read = route({
 });
 
 const write = route({
+  operationId: "setAcl",
   method: "PUT",
   address,
   takesNodePath: true,
@@ -73,7 +77,7 @@ const write = route({
       pattern: '^("\\d+-\\d+(\\.masked)?"|\\*)$',
     },
   },
-  responses: { 204: { doc: "Replaced." } },
+  responses: { 204: { doc: "Replaced.", headers: etagDoc } },
   async run({ zk, path, body, header }) {
     const stat = await zk.setACL(path, aclOf(body.acl), { version: await versionOf(zk, path, header("if-match")) });
     return { status: 204, headers: { etag: aclEtagOf(stat) } };

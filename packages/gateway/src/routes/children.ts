@@ -45,6 +45,7 @@ export const ChildrenResponse = z.object({
 });
 
 const list = route({
+  operationId: "listChildren",
   method: "GET",
   address: "/v1/children",
   takesNodePath: true,
@@ -73,7 +74,11 @@ const list = route({
   }),
   responses: {
     200: {
-      doc: "The page reflects all transactions up to the Zookeeper-Zxid header, which can be passed to /v1/events as `since`. With order=created, use the header of the first page.",
+      doc: "One page.",
+      headers: {
+        "Zookeeper-Zxid":
+          "The page reflects all transactions up to this one, which can be passed to /v1/events as `since`. With order=created, use the header of the first page.",
+      },
       schema: ChildrenResponse,
     },
   },

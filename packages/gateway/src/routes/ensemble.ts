@@ -42,6 +42,7 @@ export const EnsembleResponse = z.object({
 });
 
 const view = route({
+  operationId: "getEnsemble",
   method: "GET",
   address,
   isStatus: true,
@@ -78,6 +79,7 @@ export const MetricsResponse = z.object({
 });
 
 const metrics = route({
+  operationId: "getMetrics",
   method: "GET",
   address: `${address}/metrics`,
   isStatus: true,
@@ -119,6 +121,7 @@ export const ClientsResponse = z.object({
 });
 
 const clients = route({
+  operationId: "listClients",
   method: "GET",
   address: `${address}/clients`,
   summary: "List the client sessions of the ensemble",
@@ -171,6 +174,7 @@ const SESSION_LIST = /^0x[0-9a-f]{1,16}(,0x[0-9a-f]{1,16}){0,199}$/;
 export const AddressesResponse = z.object({ addresses: z.record(z.string(), z.string()), problems: Problems });
 
 const addresses = route({
+  operationId: "getClientAddresses",
   method: "GET",
   address: `${address}/addresses`,
   summary: "Get the client addresses of some sessions",
@@ -207,6 +211,7 @@ export const ClientResponse = z.object({
 });
 
 const client = route({
+  operationId: "getClient",
   method: "GET",
   address: `${address}/clients/{session}`,
   summary: "Get the ephemeral nodes and watches of a session",
@@ -246,6 +251,7 @@ const client = route({
 });
 
 const closeSession = route({
+  operationId: "closeClient",
   method: "DELETE",
   address: `${address}/clients/{session}`,
   summary: "Close a client's session, which deletes its ephemeral nodes and releases its locks",

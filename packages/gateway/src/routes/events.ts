@@ -11,6 +11,7 @@ import {
 import { EventReader } from "../events/event-reader.ts";
 import { EventReplay } from "../events/event-replay.ts";
 import { eventStream } from "../events/event-stream.ts";
+import { type NodeEvent, NodeEventSchema } from "../events/node-event.ts";
 import { checkPath } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
@@ -22,6 +23,7 @@ const MAX_WAIT_S = 300;
 const MAX_PATHS = 1000;
 
 const events = route({
+  operationId: "watchNode",
   method: "GET",
   address: "/v1/events",
   takesNodePath: true,
@@ -44,8 +46,12 @@ const events = route({
   },
   responses: {
     200: {
-      doc: "Event types: ready, created, dataChanged, childrenChanged, deleted and gap. After a gap, events were missed: read the nodes again.",
-      contentType: "text/event-stream",
+      doc: "A stream of events, or JSON with `wait`.",
+      events: NodeEventSchema,
+      schema: z.object({
+        events: z.array(NodeEventSchema),
+        next: z.string().describe("The value of `since` for the next request."),
+      }),
     },
   },
   async run(context) {
@@ -55,7 +61,7 @@ const events = route({
     if (query.wait === undefined)
       return eventStream([reader], { id: reader.id, event: { type: "ready", path } }, chargeTargetOf(context));
     await waitForEvent(context, reader, query.wait * 1000);
-    const changes: unknown[] = [];
+    const changes: NodeEvent[] = [];
     for (let entry = reader.take(); entry !== undefined; entry = reader.take()) changes.push(eventOf(entry));
     return jsonReply({ events: changes, next: formatEventId(reader.id) });
   },
@@ -135,6 +141,7 @@ function waitForEvent({ zk, exchange }: StreamContext, reader: EventReader, wait
 }
 
 const eventsOfMany = route({
+  operationId: "watchNodes",
   method: "POST",
   address: "/v1/events",
   isSafe: true,
@@ -150,7 +157,7 @@ const eventsOfMany = route({
   responses: {
     200: {
       doc: "The same events as for one node, except that ready has no path. Read the nodes again after the stream ends.",
-      contentType: "text/event-stream",
+      events: NodeEventSchema.partial({ path: true }),
     },
   },
   async run(context) {

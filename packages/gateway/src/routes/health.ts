@@ -7,6 +7,7 @@ import { route } from "../route.ts";
 const CONNECT_TIMEOUT_MS = 800;
 
 export const health = route({
+  operationId: "getHealth",
   method: "GET",
   address: "/healthz",
   isStatus: true,

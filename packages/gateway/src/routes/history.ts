@@ -30,6 +30,7 @@ export const HistoryResponse = z.object({
 });
 
 const history = route({
+  operationId: "getHistory",
   method: "GET",
   address: "/v1/history",
   takesNodePath: true,

@@ -49,6 +49,7 @@ const AcquiredLock = z.object({
 });
 
 const read = route({
+  operationId: "listLocks",
   method: "GET",
   address,
   takesNodePath: true,
@@ -70,6 +71,7 @@ const read = route({
 });
 
 const acquire = route({
+  operationId: "acquireLock",
   method: "POST",
   address,
   takesNodePath: true,
@@ -145,6 +147,7 @@ async function acquireWithin(
 }
 
 const release = route({
+  operationId: "releaseLock",
   method: "DELETE",
   address,
   takesNodePath: true,

@@ -6,6 +6,7 @@ import { route } from "../route.ts";
 import { stoppingEarly } from "../validation.ts";
 
 const change = route({
+  operationId: "reconfigure",
   method: "POST",
   address: "/v1/ensemble/members",
   summary: "Add or remove servers, or transfer leadership",

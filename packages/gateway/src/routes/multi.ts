@@ -4,7 +4,7 @@ import { dataOf, dataShape, StatSchema, statJson } from "../node-json.ts";
 import { NODE_PATH } from "../node-url.ts";
 import { Problem, problemOf } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
-import { route } from "../route.ts";
+import { route, sessionHeader } from "../route.ts";
 import { stoppingEarly } from "../validation.ts";
 import { aclOf, Entries } from "./acls.ts";
 import { kind, modeOf, ttlMs } from "./node-modes.ts";
@@ -35,10 +35,12 @@ export const MultiResponse = z.object({
 });
 
 const run = route({
+  operationId: "multi",
   method: "POST",
   address: "/v1/multi",
   summary: "Apply several operations atomically",
   body: z.strictObject({ operations: stoppingEarly(z.array(Operation).min(1).max(MAX_OPERATIONS)) }),
+  headers: sessionHeader,
   responses: {
     200: {
       doc: "All operations were applied. On failure none is applied, and `index` identifies the failed one.",

@@ -6,7 +6,15 @@ import { dataJson, etagOf, lifetimeJson, NodeResponse, statHeaders, statJson, st
 import { childOf, NODE_PATH, nodeUrl, reserveForParents } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import type { Reply } from "../reply.ts";
-import { bytesRoute, consistencyOf, consistencyParameters, flag, integerParameter, route } from "../route.ts";
+import {
+  bytesRoute,
+  consistencyOf,
+  consistencyParameters,
+  flag,
+  integerParameter,
+  route,
+  sessionHeader,
+} from "../route.ts";
 import { kind, MAX_TTL_MS, modeOf } from "./node-modes.ts";
 
 const address = "/v1/nodes";
@@ -14,6 +22,11 @@ const ifMatch = {
   doc: "The expected ETag of the node, or * for any. If the data has changed since, the write fails with 412 and returns the current Stat.",
   pattern: '^("\\d+\\.\\d+(\\.[0-9a-f]+)?"|\\*)$',
 };
+const statHeaderDocs = {
+  ETag: "The value for If-Match or If-None-Match.",
+  "Znode-Stat": "The node's Stat as a structured-field dictionary (RFC 9651).",
+};
+const created = { doc: "Created.", headers: { Location: "The URL of the new node.", ...statHeaderDocs } };
 const createParameters = {
   kind,
   ttlMs: integerParameter(1, MAX_TTL_MS)
@@ -25,6 +38,7 @@ const createParameters = {
 };
 
 const read = route({
+  operationId: "getNode",
   method: "GET",
   address,
   takesNodePath: true,
@@ -43,11 +57,12 @@ const read = route({
   },
   responses: {
     200: {
-      doc: "The data, raw or in JSON; ETag and Znode-Stat describe it.",
-      contentType: "application/octet-stream",
+      doc: "The raw data, or JSON with Accept: application/json or lifetime=true.",
+      isBytes: true,
       schema: NodeResponse,
+      headers: statHeaderDocs,
     },
-    304: { doc: "Unchanged." },
+    304: { doc: "Unchanged.", headers: statHeaderDocs },
   },
   async run({ zk, path, query, header }) {
     const { data, stat } = await zk.getData(path, consistencyOf(query));
@@ -69,6 +84,7 @@ const read = route({
 });
 
 const write = bytesRoute({
+  operationId: "putNode",
   method: "PUT",
   address,
   takesNodePath: true,
@@ -80,11 +96,13 @@ const write = bytesRoute({
   headers: {
     "If-Match": ifMatch,
     "If-None-Match": { doc: "With *, only create the node. If it exists, the status is 412.", pattern: "^\\*$" },
+    ...sessionHeader,
   },
   responses: {
-    201: { doc: "Created." },
+    201: created,
     204: {
       doc: "Updated. The status is 409 instead with ttlMs or kind=container, with kind=persistent if the node is ephemeral, and with kind=ephemeral unless the session owns the node.",
+      headers: statHeaderDocs,
     },
   },
   async run({ zk, path, query, body, header, session, exchange }) {
@@ -95,7 +113,7 @@ const write = bytesRoute({
       makeParents: query.parents,
     };
     const hasMode = query.kind !== undefined || query.ttlMs !== undefined;
-    const update = async (version = -1): Promise<Reply> => {
+    const update = async (version = -1): Promise<Reply<never>> => {
       const setData = () => zk.setData(path, body, { version });
       const stat = await (hasMode
         ? ifKindMatches({ zk, path, kind: query.kind, ttlMs: query.ttlMs }, setData)
@@ -158,6 +176,7 @@ async function ifKindMatches(
 }
 
 const append = bytesRoute({
+  operationId: "createSequentialNode",
   method: "POST",
   address,
   takesNodePath: true,
@@ -171,7 +190,8 @@ const append = bytesRoute({
       .describe("The part of the name before the sequence number."),
     ...createParameters,
   }),
-  responses: { 201: { doc: "Created. The Location header has the node's URL." } },
+  headers: sessionHeader,
+  responses: { 201: created },
   async run({ zk, path, query, body, session, exchange }) {
     const pathPrefix = childOf(path, query.prefix);
     if (query.parents) reserveForParents(pathPrefix, exchange);
@@ -184,6 +204,7 @@ const append = bytesRoute({
 });
 
 const remove = route({
+  operationId: "deleteNode",
   method: "DELETE",
   address,
   takesNodePath: true,
@@ -208,7 +229,7 @@ const remove = route({
   },
 });
 
-function createdReply({ path, stat }: CreateResult): Reply {
+function createdReply({ path, stat }: CreateResult): Reply<never> {
   return { status: 201, headers: { location: nodeUrl(address, path), ...statHeaders(stat) } };
 }
 

@@ -127,6 +127,7 @@ function recipeJson(view: RecipeView): z.output<typeof Recipe> {
 export const RecipeResponse = z.object({ recipe: Recipe.nullable() });
 
 const inspect = route({
+  operationId: "getRecipe",
   method: "GET",
   address: "/v1/recipes",
   takesNodePath: true,
@@ -161,6 +162,7 @@ export const ServicesResponse = z.object({
 });
 
 const services = route({
+  operationId: "listServices",
   method: "GET",
   address: "/v1/services",
   takesNodePath: true,
@@ -213,6 +215,7 @@ export const OverviewResponse = ServicesResponse.extend({
 });
 
 const overview = route({
+  operationId: "getOverview",
   method: "GET",
   address: "/v1/overview",
   takesNodePath: true,
@@ -227,6 +230,7 @@ const overview = route({
 });
 
 const redrive = route({
+  operationId: "redriveDeadLetter",
   method: "POST",
   address: "/v1/redrive",
   takesNodePath: true,

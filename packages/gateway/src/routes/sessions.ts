@@ -12,6 +12,7 @@ const Session = z.object({
 });
 
 const open = route({
+  operationId: "openSession",
   method: "POST",
   address,
   summary: "Open a session for ephemeral nodes and locks",
@@ -23,7 +24,7 @@ const open = route({
       .default(30_000)
       .describe("The session expires after this long without a heartbeat."),
   }),
-  responses: { 201: { doc: "Opened.", schema: Session } },
+  responses: { 201: { doc: "Opened.", schema: Session, headers: { Location: "The URL of the session." } } },
   async run({ body: { timeoutMs }, sessions, accounts, authorization, caller, exchange }) {
     const { id } = await sessions.open(
       exchange.client,
@@ -35,6 +36,7 @@ const open = route({
 });
 
 const heartbeat = route({
+  operationId: "extendSession",
   method: "PUT",
   address: `${address}/{id}`,
   summary: "Send a heartbeat, which extends the session by timeoutMs",
@@ -53,6 +55,7 @@ const heartbeat = route({
 });
 
 const close = route({
+  operationId: "closeSession",
   method: "DELETE",
   address: `${address}/{id}`,
   summary: "Close a session and delete its ephemeral nodes",

@@ -17,6 +17,7 @@ export const SignInStatus = z.object({
 const CONNECT_TIMEOUT_MS = 1500;
 
 const getStatus = route({
+  operationId: "getSignIn",
   method: "GET",
   address,
   isStatus: true,
@@ -37,6 +38,7 @@ const getStatus = route({
 });
 
 const signIn = route({
+  operationId: "signIn",
   method: "POST",
   address,
   isSafe: true,
@@ -53,7 +55,12 @@ const signIn = route({
     }),
     z.strictObject({ token: z.string().min(1).max(16_000) }),
   ]),
-  responses: { 204: { doc: "Sets an HttpOnly cookie. ZooKeeper's ACLs determine the permissions of the identity." } },
+  responses: {
+    204: {
+      doc: "Signed in. ZooKeeper's ACLs determine the permissions of the identity.",
+      headers: { "Set-Cookie": "An HttpOnly cookie." },
+    },
+  },
   async run({ signIns, body, accounts, caller, exchange }) {
     const authorization =
       "token" in body
@@ -73,11 +80,12 @@ async function tokenUserOf(zk: ZooKeeper): Promise<string> {
 }
 
 const signOut = route({
+  operationId: "signOut",
   method: "DELETE",
   address,
   isSafe: true,
   summary: "Sign out",
-  responses: { 204: { doc: "The sign-in and its cookie are removed." } },
+  responses: { 204: { doc: "Signed out.", headers: { "Set-Cookie": "Removes the cookie." } } },
   async run({ signIns, cookies }) {
     return { status: 204, headers: { "set-cookie": signIns.close(cookies) } };
   },
