@@ -55,7 +55,7 @@ const layers = {
       "requests",
     ],
     "io-threads": ["config", "tls", "service"],
-    traffic: ["config", "metrics", "connections", "requests", "service"],
+    traffic: ["config", "tree", "metrics", "connections", "requests", "service"],
     ensemble: [
       "config",
       "tree",
@@ -72,7 +72,7 @@ const layers = {
       "requests",
       "service",
     ],
-    "metric-tables": ["tree", "metrics", "memory", "auth", "service"],
+    "metric-tables": ["tree", "metrics", "memory", "auth", "requests", "service"],
     "four-letter-words": ["tree", "metrics", "auth", "sessions", "connections", "service", "metric-tables"],
     startup: [
       "config",

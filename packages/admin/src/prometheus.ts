@@ -34,9 +34,11 @@ export function prometheusExporter({ status, includesProcessMetrics }: Prometheu
     contentType: process.contentType,
     async text() {
       const diskFamilies = await disks.read();
+      const serverFamilies = [...collectMetrics(status())].map((metric) => familyOf(metric, recent, names));
+      recent.forgetUnread();
       const families = [
         ...diskFamilies,
-        ...[...collectMetrics(status())].map((metric) => familyOf(metric, recent, names)),
+        ...serverFamilies,
         ...(includesProcessMetrics ? await jvmMetrics(status(), process) : []),
       ];
       const registry = new Registry();

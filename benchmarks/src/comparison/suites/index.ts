@@ -26,6 +26,7 @@ import { snapshots } from "./snapshots.ts";
 import { speed } from "./speed.ts";
 import { stability } from "./stability.ts";
 import { start } from "./start.ts";
+import { tenants } from "./tenants.ts";
 import { ensembleTls, handshakes, tls } from "./tls.ts";
 import { workloadSuites } from "./workloads.ts";
 import { zones } from "./zones.ts";
@@ -50,6 +51,7 @@ export const suites: readonly Suite[] = [
   etcdFailover,
   latency,
   observers,
+  tenants,
   changes,
   ...failoverSuites,
   stability,

@@ -1,3 +1,5 @@
+import type { TenantUsage } from "@vivarium/core/protocol";
+import { tenantUsages } from "@vivarium/server/internal/metric-tables";
 import { type CustomResponseCommand, errorResponse } from "./command.ts";
 
 const MAX_SECONDS = 60;
@@ -6,13 +8,14 @@ const MAX_REQUEST_HOOKS = 6;
 const ORDERS = ["requests", "reads", "writes", "bytes"] as const;
 
 /**
- * `top?seconds=5&depth=2&rows=10&by=requests` samples requests for some seconds and reports the heaviest traffic.
+ * `top?seconds=5&depth=2&rows=10&by=requests` samples requests for some seconds and reports the heaviest traffic,
+ * and the usage of every tenant.
  * Apache ZooKeeper has no such command.
  */
 export const topCommand: CustomResponseCommand = {
   names: ["top"],
   access: { origin: "vivarium", exposes: "sessions", changes: "nothing" },
-  async respond({ clock }, { traffic, query }) {
+  async respond(server, { running, traffic, query }) {
     const seconds = Number(query.get("seconds") ?? 5);
     const depth = Number(query.get("depth") ?? 2);
     const rows = Number(query.get("rows") ?? 10);
@@ -26,7 +29,22 @@ export const topCommand: CustomResponseCommand = {
     if (traffic.hookCount >= MAX_REQUEST_HOOKS)
       return errorResponse(429, "too many samples are in progress; try again later");
     const end = traffic.sample({ depth, rows, by });
-    await new Promise<void>((resolve) => clock.setTimer(seconds * 1000, resolve, { background: true }));
-    return { data: { seconds, ...end() } };
+    const before = tenantUsages(server);
+    await new Promise<void>((resolve) => server.clock.setTimer(seconds * 1000, resolve, { background: true }));
+    // The term may have ended meanwhile.
+    const { server: current } = running.status();
+    return {
+      data: { seconds, ...end(), tenants: usageSince(before, current === null ? before : tenantUsages(current)) },
+    };
   },
 };
+
+/** Returns the usage with only the requests since `before`. A counter that has fallen was reset. */
+function usageSince(before: readonly TenantUsage[], after: readonly TenantUsage[]): TenantUsage[] {
+  const byName = new Map(before.map((usage) => [usage.name, usage]));
+  return after.map((usage) => {
+    const start = byName.get(usage.name);
+    if (start === undefined || start.requests > usage.requests || start.throttled > usage.throttled) return usage;
+    return { ...usage, requests: usage.requests - start.requests, throttled: usage.throttled - start.throttled };
+  });
+}

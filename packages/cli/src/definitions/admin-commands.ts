@@ -222,17 +222,19 @@ function defineDiagnosticCommands(root: LazyCommand): void {
     .handler(async () => (await import("../commands/doctor/doctor-command.ts")).doctorCommand);
   root
     .command("top")
-    .summary("Show the busiest paths and clients of a server")
-    .description("Sample a Vivarium server's requests, and show the subtrees and clients that cause the most load.")
-    .argument("<url>", "URL of the admin server (requires admin.enableServer=true)")
+    .summary("Show the busiest paths, clients and tenants")
+    .description(
+      "Sample the requests of Vivarium servers, and show the subtrees, clients and tenants that cause the most load.",
+    )
+    .argument("<url...>", "URL of each server's admin port (requires admin.enableServer=true)")
     .option("--seconds <n>", "Sampling time, at most 60 (default: 5)")
     .option("--depth <n>", "Group paths at this depth (default: 2)")
-    .option("--rows <n>", "Number of paths and clients to show (default: 10)")
+    .option("--rows <n>", "Number of paths, clients and tenants to show (default: 10)")
     .option("--by <metric>", "Sort by requests, reads, writes or bytes (default: requests)")
     .addOptions(authFileOption("the superuser"), ...adminIdentityOptions())
     .option("--json", "Print JSON, with totals instead of per-second rates")
     .epilog({
-      examples: ["vivarium top http://zk1:8080 --by writes --auth-file super.txt"],
+      examples: ["vivarium top http://zk1:8080 http://zk2:8080 --by writes --auth-file super.txt"],
       exitCodes: "0 success, 1 request failed, 2 invalid arguments",
       page: "operations/monitoring",
     })

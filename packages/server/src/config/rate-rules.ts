@@ -12,7 +12,7 @@ export interface RateRule {
   readonly below: string;
   /**
    * The identity that the rule applies to, as `scheme:name`. With `scheme:*` or `*`, each identity has a separate
-   * limit. If undefined, all clients share the limit.
+   * limit. If undefined, all clients but the superuser share the limit.
    */
   readonly identity: string | undefined;
 }

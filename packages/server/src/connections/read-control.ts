@@ -19,7 +19,7 @@ export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
  *   input       ClientListener        the buffered input is processed: in a later turn, or once there is a session
  *   admission   Admission             the limits on requests in flight and unsent output admit the next request
  *   auth        ClientAuthenticator   an auth packet has been verified
- *   rate        TrafficMonitor        the rate limit allows another request
+ *   rate        RateLimits            the rate limit allows another request
  *   hold        ClientConnection      a later term continues the connection
  *   closing     (never cleared)       the server is shutting down, or the memory budget has dropped the connection
  *

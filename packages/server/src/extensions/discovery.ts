@@ -1,5 +1,5 @@
 import { type BorrowedReader, utf8Read, type Writer } from "@vivarium/core/jute";
-import { ErrorCode, Feature, Stat, VIRTUAL_CZXID, VirtualPath } from "@vivarium/core/protocol";
+import { ErrorCode, Feature, Stat, TENANT_REPORT_PATH, VIRTUAL_CZXID, VirtualPath } from "@vivarium/core/protocol";
 import type { Caller } from "../tree/index.ts";
 import type { StreamCaller } from "./write-streams.ts";
 
@@ -51,6 +51,7 @@ const KEEPER_FLAGS = {
 const PATH_LENGTHS = new Set(Object.values(VirtualPath).map((path) => path.length));
 
 const EXTENSIONS_PATH = ascii(VirtualPath.extensions);
+const REPORT_PATH = ascii(TENANT_REPORT_PATH);
 
 const VIRTUAL_STAT: Stat = {
   czxid: VIRTUAL_CZXID,
@@ -70,12 +71,21 @@ const VIRTUAL_STAT: Stat = {
  * Whether a getData request is well-formed and reads `/zookeeper/extensions`. It does not move the reader, and one
  * comparison rejects a path of any other length.
  */
-export function readsExtensionsNode({ bytes, view, offset, end }: BorrowedReader): boolean {
-  const { length } = EXTENSIONS_PATH;
+export function readsExtensionsNode(reader: BorrowedReader): boolean {
+  return readsPath(reader, EXTENSIONS_PATH);
+}
+
+/** Like {@link readsExtensionsNode}, for the node that reports the usage of tenants. */
+export function readsTenantReport(reader: BorrowedReader): boolean {
+  return readsPath(reader, REPORT_PATH);
+}
+
+function readsPath({ bytes, view, offset, end }: BorrowedReader, path: Uint8Array): boolean {
+  const { length } = path;
   const pathAt = offset + 4;
   // The watch flag follows the path.
   if (end <= pathAt + length || view.getInt32(offset) !== length) return false;
-  for (let i = 0; i < length; i++) if (bytes[pathAt + i] !== EXTENSIONS_PATH[i]) return false;
+  for (let i = 0; i < length; i++) if (bytes[pathAt + i] !== path[i]) return false;
   return true;
 }
 
@@ -95,7 +105,11 @@ export function readVirtualNode(
   // Most missing paths are rejected here, without decoding them.
   if (!PATH_LENGTHS.has(length)) return ErrorCode.NONODE;
   const data = dataOf(utf8Read(reader.bytes, reader.offset, reader.offset + length), source, caller);
-  if (data === null) return ErrorCode.NONODE;
+  return data === null ? ErrorCode.NONODE : writeVirtualNode(writer, data);
+}
+
+/** Writes the body of the reply to a getData request for a virtual node, and returns OK. */
+export function writeVirtualNode(writer: Writer, data: Uint8Array): number {
   writer.buffer(data);
   Stat.write(writer, { ...VIRTUAL_STAT, dataLength: data.length });
   return ErrorCode.OK;

@@ -1,5 +1,5 @@
 /** The additions to ZooKeeper's client protocol. Pure: no I/O, no clock. See docs/internals/protocol-extensions.md. */
-export type { Dialect, ExtendedCaller } from "./discovery.ts";
+export { type Dialect, type ExtendedCaller, readsTenantReport, writeVirtualNode } from "./discovery.ts";
 export { Extensions, type TermSupport } from "./extensions.ts";
 export { FencedPath } from "./fenced-path.ts";
 export { ForwardedStreams, forwardedSize, readForwardedWrite, writeForwardedHeader } from "./forwarded-streams.ts";

@@ -1,5 +1,6 @@
 import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { ServerStats } from "../metrics/index.ts";
+import { tenantUsages } from "../requests/index.ts";
 import type { DigestAlarm, EnsembleStatus, ServerInService } from "../service/index.ts";
 import { connectionMetrics, packetMetrics } from "./client-metrics.ts";
 import { cpuMetrics } from "./cpu-metrics.ts";
@@ -11,6 +12,7 @@ import { processMetrics } from "./process-metrics.ts";
 import { quotaSums } from "./quota-sums.ts";
 import { operationMetrics, requestMetrics } from "./request-metrics.ts";
 import { resolutionMetrics } from "./resolution-metrics.ts";
+import { tenantMetrics } from "./tenant-metrics.ts";
 
 /** All metric definitions, grouped by topic. */
 export const metricDefinitions: Readonly<Record<string, readonly MetricDefinition[]>> = {
@@ -26,6 +28,7 @@ export const metricDefinitions: Readonly<Record<string, readonly MetricDefinitio
   "Znodes and digests": treeMetrics,
   Watches: watchMetrics,
   Quotas: quotaMetrics,
+  Tenants: tenantMetrics,
   "Fsync, snapshots and archiving": storageMetrics,
   "Process memory and file descriptors": processMetrics,
   "CPU and threads": cpuMetrics,
@@ -43,7 +46,8 @@ export function* collectMetrics(status: {
   readonly ensemble?: EnsembleStatus | undefined;
 }): Generator<Metric, void, void> {
   const { server, ensemble } = status;
-  const source = { ...status, ensemble, leader: ensemble?.leader, quotas: quotaSums(server) };
+  const tenants = server === null ? [] : tenantUsages(server);
+  const source = { ...status, ensemble, leader: ensemble?.leader, quotas: quotaSums(server), tenants };
   for (const row of rows) {
     const metric = row.read(source);
     if (metric !== undefined) yield metric;

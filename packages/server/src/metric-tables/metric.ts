@@ -7,6 +7,7 @@
  * Names and kinds match Apache ZooKeeper's where it has the metric, because dashboards and alerts depend on them.
  */
 
+import type { TenantUsage } from "@vivarium/core/protocol";
 import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { Distribution, ServerStats } from "../metrics/index.ts";
 import type { DigestAlarm, EnsembleStatus, LeaderMetrics, ServerInService } from "../service/index.ts";
@@ -25,6 +26,7 @@ export interface MetricSource {
   /** The leader's statistics; undefined unless this server is the leader. */
   readonly leader: LeaderMetrics | undefined;
   readonly quotas: QuotaSums;
+  readonly tenants: readonly TenantUsage[];
 }
 
 /** The unit of a metric; `""` for a dimensionless value. */

@@ -76,13 +76,13 @@ export const requestMetrics: readonly MetricDefinition[] = [
   labeledBy("namespace").summary(
     "read_per_namespace",
     "bytes",
-    "Size of the path, data and Stat of each read (`metrics.perNamespace`).",
+    "Size of the path, data and Stat of each read (`metrics.perNamespace`). Beyond 100 existing namespaces, the name is `_others`.",
     "readBytes",
   ),
   labeledBy("namespace").summary(
     "write_per_namespace",
     "bytes",
-    "Size of the path and data of each write (`metrics.perNamespace`).",
+    "Size of the path and data of each write (`metrics.perNamespace`), limited in the same way.",
     "writeBytes",
   ),
 ];

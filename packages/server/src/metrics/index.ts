@@ -6,5 +6,5 @@ export { namespaceKey } from "./namespace-key.ts";
 export type { PipelineStats } from "./pipeline-stats.ts";
 export { RecentQuantiles } from "./recent-quantiles.ts";
 export { SampledTimer } from "./sampled-timer.ts";
-export { type NotKeptReason, ServerStats } from "./server-stats.ts";
+export { type NotKeptReason, ServerStats, type TenantCounters } from "./server-stats.ts";
 export { Distribution } from "./summary.ts";

@@ -16,12 +16,20 @@ interface Checkpoint {
  */
 export class RecentQuantiles {
   readonly #checkpoints = new Map<string, Checkpoint[]>();
+  readonly #readNames = new Set<string>();
+
+  /** Drops the checkpoints of the names that have not been read since the previous call, such as deleted namespaces. */
+  forgetUnread(): void {
+    for (const name of this.#checkpoints.keys()) if (!this.#readNames.has(name)) this.#checkpoints.delete(name);
+    this.#readNames.clear();
+  }
 
   /**
    * Returns a quantile function for about the last ten minutes. It covers all measurements until `name` has been read
    * for that long, and returns NaN if there are none.
    */
   quantiles(name: string, distribution: Distribution, nowMs: number): (fraction: number) => number {
+    this.#readNames.add(name);
     const counts = distribution.counts();
     let checkpoints = this.#checkpoints.get(name) ?? [];
     // The distribution was reset since the last checkpoint.

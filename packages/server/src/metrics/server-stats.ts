@@ -20,6 +20,14 @@ export type NotKeptReason =
   | "session_ended"
   | "closed";
 
+/** The fields of a `TenantUsage` that a server counts. */
+export interface TenantCounters {
+  /** The czxid of the tenant's definition, which tells it from an earlier tenant of the same name. */
+  readonly czxid: number;
+  requests: number;
+  throttled: number;
+}
+
 /**
  * The counters and distributions behind `srvr`, `stat` and `mntr`. They last until the process exits or receives
  * `srst`.
@@ -47,6 +55,8 @@ export class ServerStats {
   /** How often each rateLimit.X rule paused a connection or refused a request, by rule name. */
   readonly rateWaits = new Map<string, number>();
   readonly rateRefusals = new Map<string, number>();
+  /** By the tenant's name. `tenantUsages` drops the entries of deleted tenants. */
+  readonly tenants = new Map<string, TenantCounters>();
   /** Bytes of each read and write, by top-level path. */
   readonly readBytes = new Map<string, Distribution>();
   readonly writeBytes = new Map<string, Distribution>();

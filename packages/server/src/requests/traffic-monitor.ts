@@ -2,6 +2,7 @@ import type { BorrowedReader, Writer } from "@vivarium/core/jute";
 import type { TxnBody, Zxid } from "@vivarium/core/protocol";
 import type { ClientConnection, PendingRequest } from "../connections/index.ts";
 import type { ServerStats } from "../metrics/index.ts";
+import type { DataTree } from "../tree/index.ts";
 
 /** Executes a read, appends the reply body to `out`, and returns the error code. */
 export type Read = (connection: ClientConnection, type: number, reader: BorrowedReader, out: Writer) => number;
@@ -9,14 +10,13 @@ export type Read = (connection: ClientConnection, type: number, reader: Borrowed
 /** The parts of the server that a `TrafficMonitor` uses. */
 export interface TrafficHost {
   readonly stats: ServerStats;
-  /** Continues processing the connection's input in a later turn. */
-  postpone(connection: ClientConnection): void;
+  readonly tree: DataTree;
   readonly read: Read;
 }
 
 /**
- * The extension point for per-request features: rate limits, sampling, tracing and per-namespace metrics. The `traffic`
- * module implements it. Without an implementation, each request costs only three checks for undefined.
+ * The extension point for per-request features: sampling, tracing and per-namespace metrics. The `traffic`
+ * module implements it. Without an implementation, each request costs only two checks for undefined.
  */
 export interface TrafficMonitor {
   /** Whether clients may send trace context. */
@@ -28,8 +28,6 @@ export interface TrafficMonitor {
   beginTerm(host: TrafficHost): Read;
   /** Records the trace context of the next request, which has this xid. */
   traced(connection: ClientConnection, xid: number, traceParent: string): void;
-  /** Charges a request to the rate limits, and may set its `refusal`. `reader` is as in `onRequest`. */
-  limitRate(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader, nowMs: number): void;
   /** Called before a request is executed. `reader` is at the start of the body and must be left there. */
   onRequest(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader): void;
   /** Called immediately after the request's reply is written. */

@@ -132,9 +132,11 @@ test("a server limits long identities separately, and counts long paths under th
   });
   const [clock, random, { logger }] = [new VirtualClock(), new SeededRandom(1), collectLogs()];
   const network = new MemoryNetwork({ clock });
-  const traffic = new Traffic({ config, clock, random, logger, maxRateWaitMs: 0 });
+  const traffic = new Traffic({ config, clock, random, logger });
   const disk = new MemoryDisk({ clock, random });
-  const environment = traffic.installIn(createEnvironment({ clock, random, disk, network: network.host("10.0.0.1") }));
+  const environment = traffic.installIn(
+    createEnvironment({ clock, random, disk, network: network.host("10.0.0.1"), maxRateWaitMs: 0 }),
+  );
   const server = await clock.runUntil(
     startOrCleanUp(new StandaloneServer({ config, logger, environment, answerFourLetterWord })),
   );

@@ -65,8 +65,10 @@ export interface ServerEnvironment {
   readonly onApplied: ((txn: Txn, tree: DataTree) => void) | undefined;
   /** Called synchronously for every event. Only the simulator sets it. */
   readonly onEvent: ((event: ServerEvent) => void) | undefined;
-  /** Observes and rate-limits individual requests. */
+  /** Observes individual requests. */
   readonly traffic: TrafficMonitor | undefined;
+  /** For tests: replaces the longest time that a rate limit delays a request. */
+  readonly maxRateWaitMs?: number | undefined;
 }
 
 /** Creates an environment, using the Node.js implementation for each part that is not given. */
@@ -86,5 +88,6 @@ export function createEnvironment(overrides: Partial<ServerEnvironment> = {}): S
     onApplied: overrides.onApplied,
     onEvent: overrides.onEvent,
     traffic: overrides.traffic,
+    maxRateWaitMs: overrides.maxRateWaitMs,
   };
 }

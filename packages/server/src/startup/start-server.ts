@@ -71,8 +71,7 @@ async function startIn(
   baseEnvironment: ServerEnvironment,
   { config, logger, environment, onCreated }: StartServerOptions,
 ): Promise<RunningServer> {
-  const needsTrafficMonitoring =
-    config.isMonitored || config.namespaceMetricsEnabled || config.pathStatsEnabled || config.rateRules.length > 0;
+  const needsTrafficMonitoring = config.isMonitored || config.namespaceMetricsEnabled || config.pathStatsEnabled;
   const traffic = needsTrafficMonitoring
     ? new (await import("../traffic/index.ts")).Traffic({ ...baseEnvironment, config, logger })
     : undefined;

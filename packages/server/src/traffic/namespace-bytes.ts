@@ -1,14 +1,15 @@
 import { type BorrowedBytes, type BorrowedReader, Reader, utf8Read, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, ExtendedOp, OpCode, readPartResult, type TxnBody } from "@vivarium/core/protocol";
 import { Distribution, type ServerStats } from "../metrics/index.ts";
-import type { Read } from "../requests/index.ts";
-import { MAX_KEPT_CHARS, pathsOf, truncatedCopy } from "./request-hook.ts";
+import { pathsOf, type Read, type TrafficHost } from "../requests/index.ts";
+import { NONE as NO_NODE, type NodeStore } from "../tree/index.ts";
+import { MAX_KEPT_CHARS, truncatedCopy } from "./request-hook.ts";
 
 const STAT_BYTES = 68;
 const SIZE_BYTES = 4;
 const SLASH = 0x2f;
 const MULTI_HEADER_BYTES = 9;
-/** The number of namespaces with separate metrics. Further ones are counted together as `OTHERS`. */
+/** The number of namespaces with separate metrics. Deleted ones make way, and further ones are counted as `OTHERS`. */
 const MAX_NAMESPACES = 100;
 const OTHERS = "_others";
 
@@ -36,11 +37,15 @@ const NONE: CachedNamespace = { sums: null, root: "", sum: null };
  */
 export class NamespaceBytes {
   readonly #stats: ServerStats;
+  readonly #nodes: NodeStore;
   readonly #maxNamespaces: number;
+  /** False while every namespace with metrics is known to exist. Any can have been deleted between two terms. */
+  #mayHaveDeleted = true;
   #lastReadNamespace = NONE;
   #lastWriteNamespace = NONE;
 
-  constructor(stats: ServerStats, maxNamespaces = MAX_NAMESPACES) {
+  constructor({ stats, tree }: TrafficHost, maxNamespaces = MAX_NAMESPACES) {
+    this.#nodes = tree.nodes;
     this.#stats = stats;
     this.#maxNamespaces = maxNamespaces;
   }
@@ -94,13 +99,21 @@ export class NamespaceBytes {
         return this.#countWrite(body.path, body.data?.length ?? 0);
       case OpCode.delete:
       case OpCode.deleteContainer:
-        return this.#countWrite(body.path, 0);
+        return this.#countDelete(body.path);
       case OpCode.closeSession:
-        for (const path of body.paths2Delete ?? []) this.#countWrite(path, 0);
+        for (const path of body.paths2Delete ?? []) this.#countDelete(path);
         return;
       case OpCode.multi:
         if (body.txns.every(({ type }) => type !== OpCode.error)) for (const part of body.txns) this.applied(part);
     }
+  }
+
+  #countDelete(path: string): void {
+    this.#countWrite(path, 0);
+    if (path.lastIndexOf("/") > 0) return;
+    this.#mayHaveDeleted = true;
+    // A namespace that is cached as `OTHERS` may now get its own metrics.
+    this.#lastReadNamespace = this.#lastWriteNamespace = NONE;
   }
 
   #countWrite(path: string, dataBytes: number): void {
@@ -119,8 +132,18 @@ export class NamespaceBytes {
   }
 
   #addNamespace(sums: Sums, name: string): Distribution {
-    const key = sums.size < this.#maxNamespaces ? truncatedCopy(name) : OTHERS;
+    if (sums.size >= this.#maxNamespaces && this.#mayHaveDeleted) this.#dropDeleted();
+    const key = sums.size - Number(sums.has(OTHERS)) < this.#maxNamespaces ? truncatedCopy(name) : OTHERS;
     return sums.getOrInsertComputed(key, () => new Distribution());
+  }
+
+  #dropDeleted(): void {
+    for (const sums of [this.#stats.readBytes, this.#stats.writeBytes]) {
+      for (const name of sums.keys())
+        if (name !== OTHERS && this.#nodes.findPath(`/${name}`) === NO_NODE) sums.delete(name);
+    }
+    this.#mayHaveDeleted = false;
+    this.#lastReadNamespace = this.#lastWriteNamespace = NONE;
   }
 }
 

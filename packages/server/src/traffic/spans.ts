@@ -2,7 +2,8 @@ import type { BorrowedReader } from "@vivarium/core/jute";
 import { OpCode, opName, sessionHex } from "@vivarium/core/protocol";
 import type { Clock, Random } from "@vivarium/core/runtime";
 import type { ClientConnection, PendingRequest } from "../connections/index.ts";
-import { pathsOf, type RequestHook, type RequestOutcome, truncatedCopy } from "./request-hook.ts";
+import { pathsOf } from "../requests/index.ts";
+import { type RequestHook, type RequestOutcome, truncatedCopy } from "./request-hook.ts";
 
 /** The span of a request that has just been answered. */
 export interface RequestSpan extends RequestOutcome {

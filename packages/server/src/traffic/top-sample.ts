@@ -2,8 +2,8 @@ import type { BorrowedReader } from "@vivarium/core/jute";
 import { OpCode, sessionHex } from "@vivarium/core/protocol";
 import type { Random } from "@vivarium/core/runtime";
 import type { ClientConnection, PendingRequest } from "../connections/index.ts";
-import { isWrite } from "../requests/index.ts";
-import { identityOf, nameOf, pathsOf, type RequestHook, type RequestOutcome, truncatedCopy } from "./request-hook.ts";
+import { identityOf, isWrite, nameOf, pathsOf } from "../requests/index.ts";
+import { type RequestHook, type RequestOutcome, truncatedCopy } from "./request-hook.ts";
 
 /** Estimated totals for the sampling period. Each operation of a multi counts. */
 export interface TopRow {

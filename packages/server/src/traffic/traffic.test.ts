@@ -1,14 +1,22 @@
 // Tests the traffic features on a complete server with a virtual clock and raw protocol clients.
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { test } from "node:test";
-import { encode } from "@vivarium/core/jute";
+import { decode, encode } from "@vivarium/core/jute";
 import {
   CreateMode,
   ErrorCode,
   ExtendedMultiReadRequest,
   ExtendedOp,
+  formatTenant,
+  GetDataResponse,
   ListWithDataRequest,
   OpCode,
+  TENANT_REPORT_PATH,
+  TENANTS_PATH,
+  type TenantLimits,
+  type TenantReport,
+  VIRTUAL_CZXID,
   VirtualPath,
 } from "@vivarium/core/protocol";
 import { collectLogs, MemoryDisk, MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
@@ -35,13 +43,16 @@ import {
 } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
 import { answerFourLetterWord } from "../four-letter-words/index.ts";
+import { collectMetrics } from "../metric-tables/index.ts";
 import type { Distribution } from "../metrics/index.ts";
 import { createEnvironment, StandaloneServer, startOrCleanUp } from "../service/index.ts";
 import { Traffic } from "./traffic.ts";
 
+const digestOf = (user: string) => `${user}:${hash("sha1", `${user}:pw`, "base64")}`;
 const configOf = (lines: string) =>
   parseConfig({
-    text: `dataDir=/data\nclientPort=2181\nclientPortAddress=10.0.0.1\npreAllocSize=0\ntickTime=1000\n${lines}`,
+    text: `dataDir=/data\nclientPort=2181\nclientPortAddress=10.0.0.1\npreAllocSize=0\ntickTime=1000
+DigestAuthenticationProvider.superDigest=${digestOf("super")}\n${lines}`,
   }).config;
 
 async function start(lines = "", limits: { maxRateWaitMs?: number; maxNamespaces?: number } = {}) {
@@ -55,6 +66,7 @@ async function start(lines = "", limits: { maxRateWaitMs?: number; maxNamespaces
     random,
     disk: new MemoryDisk({ clock, random }),
     network: network.host("10.0.0.1"),
+    maxRateWaitMs: limits.maxRateWaitMs,
   });
   const server = await clock.runUntil(
     startOrCleanUp(
@@ -71,7 +83,7 @@ async function start(lines = "", limits: { maxRateWaitMs?: number; maxNamespaces
     rawClient.take();
     return rawClient;
   };
-  return { clock, traffic, records, client, stats: server.status().stats };
+  return { clock, traffic, records, client, server, stats: server.status().stats };
 }
 
 const times = (count: number, request: Request) => new Array<Request>(count).fill(request);
@@ -139,6 +151,21 @@ for (const [isEnabled, expectedCount] of [
   });
 }
 
+test("only a rule with a for clause binds the superuser", async () => {
+  for (const [rule, expectedCount] of [
+    ["10", 20],
+    ["10 below /a", 20],
+    ["10 for *", 10],
+    ["10 for ip:*", 10],
+  ] as const) {
+    const { client, clock } = await start(`rateLimit.r=${rule}`, { maxRateWaitMs: 0 });
+    const superuser = await client("super:pw");
+    superuser.sendBatch(...times(20, exists("/a")));
+    await clock.run(0);
+    assert.equal(servedCount(superuser), expectedCount, rule);
+  }
+});
+
 test("an invalid rule is rejected with the expected syntax", () => {
   for (const rule of ["", "0", "fast", "5 below app", "5 below /app/", "5 for bob", "5 deletes"])
     assert.throws(() => configOf(`rateLimit.r=${rule}`), /Write RATE/, rule);
@@ -204,6 +231,18 @@ test("bytes are counted for a limited number of namespaces, and counting restart
   assert.deepEqual(sums(stats.writeBytes), ["c 2 4"]);
 });
 
+test("deleted namespaces make way for new ones, and for those that were counted as _others", async () => {
+  const { client, stats } = await start("metrics.perNamespace=true", { maxNamespaces: 2 });
+  const rawClient = await client();
+  await rawClient.call(create("/kept"));
+  for (const path of ["/a", "/b", "/c"])
+    for (const request of [create(path), getData(path), remove(path)]) await rawClient.call(request);
+  for (const request of [create("/d"), create("/late"), remove("/d"), setData("/late", ""), getData("/late")])
+    await rawClient.call(request);
+  assert.deepEqual([...stats.writeBytes.keys()], ["kept", "_others", "late"]);
+  assert.deepEqual([...stats.readBytes.keys()], ["late"]);
+});
+
 test("Keeper's reads count towards their namespace, also after a failed part in Keeper's form", async () => {
   const { client, stats } = await start("metrics.perNamespace=true");
   const rawClient = await client();
@@ -256,4 +295,158 @@ test("a write that a rate limit refuses has no zxid, and later writes of its str
   const refused = client.replies.filter(({ err }) => err === ErrorCode.THROTTLEDOP);
   assert.deepEqual(new Set(refused.map(({ zxid }) => zxid)), new Set([-1]));
   assert.equal(client.replies[5]?.err, ErrorCode.OK);
+});
+
+const definitionOf = (name: string, limits: TenantLimits) =>
+  formatTenant({
+    name,
+    path: `/${name}`,
+    members: [{ scheme: "digest", id: digestOf(name) }],
+    limits,
+    isRemoved: false,
+  });
+const addTenant = (name: string, limits: TenantLimits) => [
+  create(`/${name}`),
+  create(`${TENANTS_PATH}/${name}`, { data: definitionOf(name, limits) }),
+];
+
+/** Starts a server with the tenants "a", which has these limits, and "b". */
+async function startWithTenants(limits: TenantLimits, ...options: Parameters<typeof start>) {
+  const bed = await start(...options);
+  const superuser = await bed.client("super:pw");
+  for (const request of [create(TENANTS_PATH), ...addTenant("a", limits), ...addTenant("b", {})])
+    assert.equal(await superuser.outcome(request), "OK");
+  const report = async () => {
+    const { data, stat } = decode(GetDataResponse, (await superuser.call(getData(TENANT_REPORT_PATH))).body);
+    assert.equal(stat.czxid, VIRTUAL_CZXID);
+    return JSON.parse(new TextDecoder().decode(data ?? undefined)) as TenantReport;
+  };
+  return { ...bed, superuser, report };
+}
+
+test("a tenant's members share its rate, other clients do not use it up, and a new limit applies at once", async () => {
+  const { client, clock, superuser } = await startWithTenants({ rate: 10 }, "", { maxRateWaitMs: 0 });
+  const served = async (user: string, path = "/a/x") => {
+    const rawClient = await client(user);
+    rawClient.sendBatch(...times(30, exists(path)));
+    await clock.run(0);
+    return servedCount(rawClient);
+  };
+  const counts = [];
+  for (const user of ["a:guess", "b:pw", "super:pw", "a:pw", "a:pw"]) counts.push(await served(user));
+  assert.deepEqual([...counts, await served("a:pw", "/ab")], [30, 30, 30, 10, 0, 30]);
+  await superuser.call(setData(`${TENANTS_PATH}/a`, definitionOf("a", { rate: 20 })));
+  assert.equal(await served("a:pw"), 20);
+  await superuser.call(setData(`${TENANTS_PATH}/a`, definitionOf("a", {})));
+  assert.equal(await served("a:pw"), 30);
+});
+
+test("a request that its tenant's limit refuses is not charged to a rule", async () => {
+  const { client, clock } = await startWithTenants({ rate: 5 }, "rateLimit.r=10", { maxRateWaitMs: 0 });
+  const member = await client("a:pw");
+  member.sendBatch(...times(20, exists("/a")), ...times(20, exists("/")));
+  await clock.run(0);
+  assert.equal(servedCount(member), 10);
+});
+
+const LARGE = "x".repeat(40 << 10);
+// `cost` is the number of requests that the tenant is charged for one.
+for (const { title, connections, window, request, cost } of [
+  { title: "a deep pipeline", connections: 1, window: 3000, request: exists("/a"), cost: 1 },
+  { title: "many connections", connections: 200, window: 1, request: setData("/a", ""), cost: 1 },
+  {
+    title: "multis",
+    connections: 10,
+    window: 5,
+    request: multi(...new Array(50).fill({ type: OpCode.check, path: "/a", version: -1 })),
+    cost: 50,
+  },
+  { title: "large writes", connections: 20, window: 2, request: setData("/a", LARGE), cost: 11 },
+  { title: "large reads", connections: 20, window: 2, request: getData("/a"), cost: 11 },
+]) {
+  test(`a flood with ${title} is held to its tenant's limit, gets few refusals, and keeps its sessions`, async () => {
+    const [rate, seconds] = [100, 8];
+    const { client, clock, stats, superuser } = await startWithTenants({ rate }, "maxClientCnxns=0");
+    await superuser.call(setData("/a", LARGE));
+    await superuser.call(closeSession);
+    const other = await client("b:pw");
+    const flooders = [];
+    for (let at = 0; at < connections; at++) flooders.push(await client("a:pw"));
+    // The burst and the pauses of all connections come on top of the 1,000 refusals per second.
+    const maxAnswers = (rate + 1000) * (seconds + 2) + 16 * connections * seconds;
+    let [answers, served] = [0, 0];
+    for (const flooder of flooders) {
+      flooder.onPacket = (packet) => {
+        if (packet.kind === "reply" && packet.err === ErrorCode.OK) served += cost;
+        if (++answers <= maxAnswers) flooder.send(request);
+      };
+      flooder.sendBatch(...times(window, request));
+    }
+    for (let second = 0; second < seconds; second++) {
+      await clock.run(1000);
+      assert.equal(await other.outcome(exists("/b")), "OK");
+    }
+    assert.ok(served >= rate * seconds && served <= rate * (seconds + 2) + cost, `${served} served`);
+    assert.ok(answers <= maxAnswers, `${answers} answers`);
+    assert.deepEqual([flooders.filter(({ isClosed }) => isClosed).length, stats.sessionsExpired], [0, 0]);
+  });
+}
+
+for (const settings of ["", "extensionsEnabled=false"]) {
+  test(`only the superuser reads the report of tenants, which no real node hides (${settings || "defaults"})`, async () => {
+    const { client, superuser, report } = await startWithTenants({ rate: 3, znodes: 9 }, settings, {
+      maxRateWaitMs: 0,
+    });
+    const [member, gone, outsider] = [await client("a:pw"), await client("a:pw"), await client("b:pw")];
+    await outsider.call(create(TENANT_REPORT_PATH));
+    assert.equal(await outsider.outcome(getData(TENANT_REPORT_PATH)), "NOAUTH");
+    for (const rawClient of [superuser, outsider, gone]) await rawClient.call(exists("/a"));
+    await gone.call(closeSession);
+    for (const request of [create("/a/x", { data: "123" }), setData("/a", "45"), exists("/a")])
+      await member.call(request);
+    const common = { isRemoved: false };
+    assert.deepEqual(await report(), {
+      digestAlgorithm: "sha1",
+      tenants: [
+        {
+          ...common,
+          name: "a",
+          path: "/a",
+          limits: { rate: 3, znodes: 9 },
+          znodes: 2,
+          bytes: 5,
+          sessions: 1,
+          requests: 4,
+          throttled: 1,
+        },
+        { ...common, name: "b", path: "/b", limits: {}, znodes: 1, bytes: 0, sessions: 0, requests: 0, throttled: 0 },
+      ],
+    });
+  });
+}
+
+test("each of 1,000 tenants has its own metrics, which outlast a change and end with its definition", async () => {
+  const { client, clock, server, stats, superuser, report } = await startWithTenants({});
+  for (let at = 0; at < 998; at++) superuser.sendBatch(...addTenant(`t${at}`, { rate: 1000 }));
+  await clock.run(100);
+  const member = await client("t997:pw");
+  const samplesOf = (name: string) =>
+    [...collectMetrics(server.status())].find((metric) => metric.name === name)?.samples ?? [];
+  const requests = () => samplesOf("tenant_requests").find(({ key }) => key === "t997")?.value;
+  const definition = `${TENANTS_PATH}/t997`;
+  await member.call(exists("/t997"));
+  await superuser.call(setData(definition, definitionOf("t997", { rate: 5 })));
+  await member.call(exists("/t997"));
+  assert.deepEqual(
+    [(await report()).tenants.length, samplesOf("tenant_rate_limit").length, requests()],
+    [1000, 998, 2],
+  );
+  stats.reset();
+  await member.call(exists("/t997"));
+  assert.equal(requests(), 1);
+  await superuser.call(remove(definition));
+  await superuser.call(create(definition, { data: definitionOf("t997", {}) }));
+  assert.equal(requests(), 0);
+  await superuser.call(remove(definition));
+  assert.equal(requests(), undefined);
 });

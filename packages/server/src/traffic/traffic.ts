@@ -7,7 +7,6 @@ import type { ServerStats } from "../metrics/index.ts";
 import type { Read, TrafficHost, TrafficMonitor } from "../requests/index.ts";
 import type { ServerEnvironment } from "../service/index.ts";
 import { NamespaceBytes } from "./namespace-bytes.ts";
-import { RateLimits } from "./rate-limits.ts";
 import type { RequestHook, RequestOutcome } from "./request-hook.ts";
 import { type RequestSpan, Spans } from "./spans.ts";
 import { type Top, type TopOptions, TopSample } from "./top-sample.ts";
@@ -17,8 +16,6 @@ interface TrafficOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** For tests: replaces the longest time that a rate limit delays a request. */
-  readonly maxRateWaitMs?: number;
   /** For tests: replaces the number of namespaces with separate metrics. */
   readonly maxNamespaces?: number;
 }
@@ -26,7 +23,7 @@ interface TrafficOptions {
 /**
  * Runs the per-request features of one server. The same instance is used across role changes.
  *
- *   onRequest ─► RateLimits ─► each RequestHook (sampling, tracing) ─► … ─► onResponse ─► the hooks' callbacks
+ *   onRequest ─► each RequestHook (sampling, tracing) ─► … ─► onResponse ─► the hooks' callbacks
  *   read, applied ─► NamespaceBytes
  */
 export class Traffic implements TrafficMonitor {
@@ -35,7 +32,6 @@ export class Traffic implements TrafficMonitor {
   /** Outcome callbacks by request. A WeakMap, because a request on a lost connection is never answered. */
   readonly #outcomeCallbacks = new WeakMap<PendingRequest, ((outcome: RequestOutcome) => void)[]>();
   #stats: ServerStats | undefined;
-  #rates: RateLimits | undefined;
   #namespaces: NamespaceBytes | undefined;
   #spans: Spans | undefined;
   #nextReport: Timer | undefined;
@@ -102,17 +98,12 @@ export class Traffic implements TrafficMonitor {
     const { config, maxNamespaces } = this.#options;
     this.#stats = host.stats;
     if (config.pathStatsEnabled && this.#nextReport === undefined) this.#reportIn(config.pathStatsFirstMs);
-    if (config.rateRules.length > 0) this.#rates = new RateLimits(host, this.#options);
-    if (config.namespaceMetricsEnabled) this.#namespaces = new NamespaceBytes(host.stats, maxNamespaces);
+    if (config.namespaceMetricsEnabled) this.#namespaces = new NamespaceBytes(host, maxNamespaces);
     return this.#namespaces?.wrapRead(host.read) ?? host.read;
   }
 
   traced(connection: ClientConnection, xid: number, traceParent: string): void {
     this.#spans?.traced(connection, xid, traceParent);
-  }
-
-  limitRate(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader, nowMs: number): void {
-    this.#rates?.onRequest(connection, request, reader, nowMs);
   }
 
   onRequest(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader): void {

@@ -1,30 +1,36 @@
 import { hash } from "node:crypto";
 import { ExtendedOp, parentPath } from "@vivarium/core/protocol";
-import type { RateRule } from "../config/index.ts";
-import type { ClientConnection } from "../connections/index.ts";
-import { isWrite } from "../requests/index.ts";
-import { identityOf, MAX_KEPT_CHARS, nameOf, type PathOperation } from "./request-hook.ts";
+import type { RateRule } from "../../config/index.ts";
+import type { ClientConnection } from "../../connections/index.ts";
+import { isSuperuser } from "../../tree/index.ts";
+import { identityOf, nameOf, type PathOperation } from "../request-summary.ts";
+import { isWrite } from "../routes.ts";
 
 const BURST_MS = 1000;
+/** The rate to which the refusals of one account are slowed down. */
+const REFUSALS_PER_SECOND = 1000;
+/** Refusals are answered in batches of this size, because a pause costs more than a refusal. */
+const REFUSALS_PER_PAUSE = 16;
+const MAX_ACCOUNT_CHARS = 256;
+/** The account of a rule that all clients share. */
+export const SHARED = "";
 
 /**
- * One rateLimit.X rule and its usage, tracked with the generic cell rate algorithm (GCRA). Usage is kept per account:
- * one identity, or all clients together if the rule names no identity. Each account stores one number: the time at
- * which its admitted requests would have finished at the rule's rate. Bursts of one second's worth are allowed.
+ * One rateLimit.X rule or one tenant's limit, and its usage. Usage is kept per account: one identity, or all clients but
+ * the superuser together if the rule names no identity.
  */
 export class Rate {
   readonly rule: RateRule;
-  readonly #costMs: number;
   readonly #prefix: string;
-  /** The GCRA theoretical arrival time of each recently active account. */
-  readonly #arrivalTimesMs = new Map<string, number>();
+  readonly #admitted: Accounts;
+  readonly #refused = new Accounts(REFUSALS_PER_SECOND);
+  #refusalsSincePause = 0;
   /** Caches the account by `authInfo` array. A connection gets a new array whenever it adds an identity. */
   readonly #accounts = new WeakMap<object, { account: string | undefined }>();
-  #sweptMs = 0;
 
   constructor(rule: RateRule) {
     this.rule = rule;
-    this.#costMs = 1000 / rule.perSecond;
+    this.#admitted = new Accounts(rule.perSecond);
     this.#prefix = rule.below === "/" ? "" : `${rule.below}/`;
   }
 
@@ -55,6 +61,38 @@ export class Rate {
 
   /** The time until the account may send another request. */
   waitMs(account: string, nowMs: number): number {
+    return this.#admitted.waitMs(account, nowMs);
+  }
+
+  charge(account: string, count: number, nowMs: number): void {
+    this.#admitted.charge(account, count, nowMs);
+  }
+
+  /** Counts refused requests, and returns how long their connection must pause; usually 0. */
+  refuse(account: string, count: number, nowMs: number): number {
+    this.#refused.charge(account, count, nowMs);
+    this.#refusalsSincePause += count;
+    if (this.#refusalsSincePause < REFUSALS_PER_PAUSE) return 0;
+    this.#refusalsSincePause = 0;
+    return this.#refused.waitMs(account, nowMs);
+  }
+}
+
+/**
+ * The generic cell rate algorithm (GCRA). Each account stores one number: the time at which its requests would have
+ * finished at the rate. Bursts of one second's worth are allowed.
+ */
+class Accounts {
+  readonly #costMs: number;
+  /** The GCRA theoretical arrival time of each recently active account. */
+  readonly #arrivalTimesMs = new Map<string, number>();
+  #sweptMs = 0;
+
+  constructor(perSecond: number) {
+    this.#costMs = 1000 / perSecond;
+  }
+
+  waitMs(account: string, nowMs: number): number {
     return Math.max(0, (this.#arrivalTimesMs.get(account) ?? nowMs) - nowMs + this.#costMs - BURST_MS);
   }
 
@@ -68,7 +106,7 @@ export class Rate {
 }
 
 function accountFor(identityPattern: RateRule["identity"], connection: ClientConnection): string | undefined {
-  if (identityPattern === undefined) return "";
+  if (identityPattern === undefined) return isSuperuser(connection.authInfo) ? undefined : SHARED;
   const identity =
     identityPattern === "*"
       ? identityOf(connection)
@@ -77,5 +115,5 @@ function accountFor(identityPattern: RateRule["identity"], connection: ClientCon
   // Include the password hash: any client can claim to be digest:bob, and must not use up Bob's rate.
   const account = `${identity.scheme}:${identity.id}`;
   // A long name must not be the key of a Map. It is shortened once, whereas a PathMap would hash it for every request.
-  return account.length > MAX_KEPT_CHARS ? hash("sha256", account) : account;
+  return account.length > MAX_ACCOUNT_CHARS ? hash("sha256", account) : account;
 }
