@@ -96,8 +96,9 @@ const isRefusedForSize = (error: unknown): boolean =>
  * with an odd version was thus abandoned by a consumer that crashed, lost the lock, or could not record an outcome.
  * One write by another client looks the same. Any other mark would add writes to every job.
  *
- * A queue must be able to drain at a hard quota. The servers check each operation against the usage before its
- * transaction, so one free node is enough for all nodes of a claim, and a claim without data passes any byte limit.
+ * A queue must be able to drain at a hard quota. One free node is enough for a claim: Vivarium lets a multi exceed a
+ * limit by two ephemeral nodes, and Apache checks each operation against the usage before its transaction. A claim
+ * without data passes any byte limit.
  */
 export class Claim<T> {
   readonly nodes: ClaimNodes<T>;

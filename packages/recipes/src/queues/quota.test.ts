@@ -222,7 +222,7 @@ for (const name of ["Queue", "DelayQueue"] as const) {
 recipeTest(
   "fail rejects at the quota, and leaves the item held",
   async (context) => {
-    const { queue } = await fill(context, KINDS.Queue, "bytes", 0);
+    const { queue } = await fill(context, KINDS.Queue, "bytes", 0, { maxAttempts: 1 });
     const item = await queue.take();
     await assert.rejects(context.server.advanceUntil(item.fail("no")), QuotaExceededError);
     assert.equal(item.isHeld, true);
@@ -259,7 +259,7 @@ recipeTest(
 );
 
 recipeTest(
-  "a large abandoned item that cannot be locked at a byte limit does not block the others",
+  "a large abandoned item can be locked at a byte limit",
   async (context) => {
     const { server, zk, connect, advance } = context;
     const setQuota = await createQuota(context);
@@ -271,9 +271,6 @@ recipeTest(
     await setQuota("bytes", 0);
     const worker = startWorker(context, queue);
     await advance(5000);
-    assert.deepEqual(worker.jobs, ["small"]);
-    await setQuota("bytes", 1_000_000);
-    await advance(40_000);
     await worker.stop();
     assert.equal(await queue.size(), 0);
   },

@@ -270,6 +270,12 @@ test("quotas refuse a createIfNotExists only if it creates, and count a recursiv
   assert.equal(await client.outcome(alone(createIfNotExists("/q/new"))), "QUOTAEXCEEDED");
   assert.equal(await client.outcome(alone(removeRecursive("/q/a"))), "OK");
   for (const path of ["/q/1", "/q/2"]) assert.equal(await client.outcome(alone(createIfNotExists(path))), "OK");
+  const replace = [createIfNotExists("/q/3"), removeRecursive("/q/1")];
+  const refused = await client.call(
+    multi(removeRecursive("/q/2"), ...replace, createIfNotExists("/q/4"), createIfNotExists("/q/5")),
+  );
+  assert.deepEqual(partsOf(refused), ["OK", "OK", "OK", "OK", "QUOTAEXCEEDED"]);
+  assert.equal(partsOf(await client.call(multi(...replace))).at(-1), "removeRecursive");
 });
 
 test("the audit log has each write that was sent alone, and every node that a write changed", async () => {

@@ -51,7 +51,7 @@ export function prepareKeeperWrite(
   const requestType = request.reader.int();
   const parts = readParts(requestType, request.reader);
   const multi = new MultiDraft(context, request);
-  const failure = new KeeperWrite({ context, request, multi, limits }).performAll(parts);
+  const failure = new KeeperWrite({ context, request, multi, limits }).performAll(parts) ?? multi.checkQuotas();
   if (failure === undefined) return multi.finish();
   if (requestType === OpCode.multi) return multi.fail({ partCount: parts.length, ...failure });
   multi.rollback();
@@ -85,6 +85,7 @@ class KeeperWrite {
     let lastRemovalAt = -1;
     for (const [index, part] of parts.entries()) {
       const removedBefore = this.#removedNodes;
+      this.#multi.beginPart(index);
       const err = this.#perform(part);
       if (err !== ErrorCode.OK) return { failedAt: index, err };
       if (this.#removedNodes > removedBefore) lastRemovalAt = index;

@@ -13,6 +13,7 @@ import {
 } from "@vivarium/core/protocol";
 import { heapOfSubtree } from "./heap-size.ts";
 import { type Subtree, SubtreeMap } from "./maps/subtree-map.ts";
+import { subtreeSize } from "./quota.ts";
 import type { NodeChanges } from "./store/node-changes.ts";
 import { NONE, type NodeId, type NodeStore } from "./store/node-store.ts";
 
@@ -53,9 +54,10 @@ export class QuotaStats {
     return this.#prefixes.isEmpty;
   }
 
-  /** The deepest path at or above this one that has a quota. */
-  prefixOf(path: string): string | undefined {
-    return this.#quotaOf(path)?.top;
+  /** The deepest path at or above this one that has a quota, and passes `filter`. */
+  prefixOf(path: string, filter?: (prefix: string) => boolean): string | undefined {
+    if (filter === undefined) return this.#quotaOf(path)?.top;
+    return this.#prefixes.candidates(path).find(({ top }) => path.startsWith(top) && filter(top))?.top;
   }
 
   #quotaOf(path: string): Subtree<Quota> | undefined {
@@ -165,15 +167,12 @@ export class QuotaStats {
   #recount(path: string): void {
     const node = this.#nodes.findPath(quotaStatsPath(path));
     if (node === NONE) return;
-    const stats = new StatsTrack();
-    const top = this.#nodes.findPath(path);
-    stats.count = top === NONE ? 0 : 1 + this.#nodes.descendants(top);
-    stats.bytes = top === NONE ? 0 : Math.max(0, this.#nodes.dataLength(top)) + this.#nodes.dataBytesBelow(top);
+    const stats = Object.assign(new StatsTrack(), subtreeSize(this.#nodes, path));
     this.#changes.replaceData(node, stats.encode());
   }
 }
 
 /** The subtree to which a quota node applies: "/a" for "/zookeeper/quota/a/zookeeper_limits". */
-function limitedPath(quotaNodePath: string): string {
+export function limitedPath(quotaNodePath: string): string {
   return parentPath(quotaNodePath).slice(QUOTA_PATH.length);
 }

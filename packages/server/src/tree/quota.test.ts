@@ -41,7 +41,7 @@ test("quotaExceeded reports whether a write exceeds a soft or a hard limit", () 
     ["count=-1,bytes=10=;byteHardLimit=10", "count=1,bytes=8", 1, 3, "hard"],
     ["count=1,bytes=-1=;byteHardLimit=10", "count=1,bytes=8", 1, 3, "hard"],
     ["count=-1,bytes=-1=;countHardLimit=1;byteHardLimit=1", "count=1,bytes=0", 1, 0, "hard"],
-    ["count=-1,bytes=-1=;byteHardLimit=10", "count=1,bytes=20", 0, -1, "hard"],
+    ["count=-1,bytes=-1=;byteHardLimit=10", "count=1,bytes=20", 0, -1, undefined],
   ];
   for (const [limits, stats, count, bytes, expected] of cases) {
     assert.equal(quotaExceeded(parse(limits), parse(stats), { count, bytes }), expected, `${limits} ${stats}`);

@@ -9,6 +9,7 @@ import { Kind } from "../store/node-record.ts";
 import { NONE, type NodeId } from "../store/node-store.ts";
 import { writtenPathBytes } from "../store/owned-nodes.ts";
 import { PathCursor } from "../store/path-cursor.ts";
+import { PendingSizes, type ResizeVisitor } from "./pending-sizes.ts";
 import { RecordIndex } from "./record-index.ts";
 
 const UNCHANGED: Zxid = -1;
@@ -113,6 +114,7 @@ interface Savepoint {
 export class ChangeRecords {
   /** The tree digest once all prepared transactions are applied. */
   readonly digest = new TreeDigest();
+  readonly sizes: PendingSizes;
   readonly #tree: DataTree;
   readonly #crc32: Crc32;
   readonly #byPath: RecordIndex<ChangeRecord>;
@@ -130,6 +132,8 @@ export class ChangeRecords {
   /** A free list of records, which are large and needed by every write. */
   readonly #free: ChangeRecord[] = [];
   #savepoint: Savepoint | undefined;
+  /** The data length of the record between `changing` and `changed`, as it was before. */
+  #lengthBefore = MISSING;
   readonly #stat = new DataView(new ArrayBuffer(DIGEST_STAT_BYTES));
   readonly #stats: { readonly pipeline: ChangeCounts };
 
@@ -140,6 +144,7 @@ export class ChangeRecords {
   }) {
     this.#stats = options.stats ?? { pipeline: { changesQueued: 0, changesRemoved: 0 } };
     this.#tree = options.tree;
+    this.sizes = new PendingSizes(options.tree, (visit) => this.#visitResizes(visit));
     this.#byPath = new RecordIndex(options.tree.hashSeed);
     this.#crc32 = options.crc32 ?? portableCrc32;
     this.digest.assign(options.tree.nodes.treeDigest);
@@ -214,6 +219,7 @@ export class ChangeRecords {
     if (record.zxid === UNCHANGED) this.#byPath.add(record);
     else if (record.zxid !== zxid) this.#savepoint?.before.set(record, copyOf(record));
     this.#unlistOwner(record);
+    this.#lengthBefore = lengthOf(record);
     record.zxid = zxid;
     this.#zxids.push(zxid);
     this.#records.push(record);
@@ -224,10 +230,36 @@ export class ChangeRecords {
   changed(record: ChangeRecord): void {
     invariant(record.zxid !== UNCHANGED, "a record is touched before it is changed");
     this.#listOwner(record);
+    if (!this.sizes.isEmpty) this.#resize(record.path, this.#lengthBefore, lengthOf(record), record.zxid);
     if (!this.#tree.digestEnabled) return;
     this.digest.subtract(record.digest >>> 0);
     record.digest = record.exists && !record.path.startsWith(UNDIGESTED) ? this.#digestOf(record) : 0;
     this.digest.add(record.digest >>> 0);
+  }
+
+  #resize(path: string, from: number, to: number, zxid: Zxid): void {
+    this.sizes.add(path, countDiff(from, to), byteDiff(from, to), zxid);
+  }
+
+  #lengthInTree(node: NodeId): number {
+    return node === NONE ? MISSING : Math.max(0, this.#tree.nodes.dataLength(node));
+  }
+
+  /** Reports how each node's pending size differs from its size in the tree. */
+  #visitResizes(visit: ResizeVisitor): void {
+    const { nodes, owned, txnWork } = this.#tree;
+    for (const record of new Set(this.#records.slice(this.#oldest))) {
+      txnWork.addText(record.path.length);
+      const from = this.#lengthInTree(nodes.findPath(record.path));
+      visit(record.path, countDiff(from, lengthOf(record)), byteDiff(from, lengthOf(record)));
+    }
+    for (const sessionId of this.#ended.keys()) {
+      for (const node of owned.ephemerals(sessionId)) {
+        const path = nodes.path(node);
+        txnWork.addText(path.length);
+        if (this.#byPath.get(path) === undefined) visit(path, -1, -this.#lengthInTree(node));
+      }
+    }
   }
 
   /** The signed checksum of bytes that belong to a node's path or data. */
@@ -276,7 +308,7 @@ export class ChangeRecords {
   /** Handles the session's ephemeral nodes that have no change record. Each parent is updated only once. */
   #endInTree(sessionId: bigint, zxid: Zxid, writer: Writer): number {
     const { nodes, owned } = this.#tree;
-    const removedChildCounts = this.#writePaths(owned.ephemerals(sessionId), writer);
+    const removedChildCounts = this.#writePaths(owned.ephemerals(sessionId), zxid, writer);
     let count = 0;
     for (const [parent, { count: childCount }] of removedChildCounts) {
       count += childCount;
@@ -289,7 +321,7 @@ export class ChangeRecords {
   }
 
   /** Writes the paths of the `ephemerals` that have no change record. Returns their number for each parent. */
-  #writePaths(ephemerals: NodeList, writer: Writer): Map<NodeId, { count: number }> {
+  #writePaths(ephemerals: NodeList, zxid: Zxid, writer: Writer): Map<NodeId, { count: number }> {
     const { nodes } = this.#tree;
     const counts = new Map<NodeId, { count: number }>();
     // Skip the lookups if there are no records, because each needs the path as a string.
@@ -309,6 +341,8 @@ export class ChangeRecords {
       path.write(writer);
       this.digest.subtract(nodes.digest(node));
       siblings.count++;
+      if (!this.sizes.isEmpty)
+        this.#resize(utf8Read(path.bytes, 0, path.length), this.#lengthInTree(node), MISSING, zxid);
     }
     return counts;
   }
@@ -373,6 +407,10 @@ export class ChangeRecords {
       if (record.zxid !== zxid) continue;
       this.#unlistOwner(record);
       const before = savepoint.before.get(record);
+      if (!this.sizes.isEmpty) {
+        const length = before ? lengthOf(before) : this.#lengthInTree(this.#inTree(record.path, undefined));
+        this.#resize(record.path, lengthOf(record), length, zxid);
+      }
       if (before === undefined) {
         this.#byPath.delete(record);
         record.zxid = UNCHANGED;
@@ -454,6 +492,13 @@ const COMPACT_AFTER = 4096;
  * the default globalOutstandingLimit.
  */
 const FREE_RECORDS = 2048;
+
+/** The data length of a node that does not exist. */
+const MISSING = -1;
+
+const lengthOf = (record: ChangeRecord): number => (record.exists ? record.dataLength : MISSING);
+const countDiff = (from: number, to: number): number => Number(to !== MISSING) - Number(from !== MISSING);
+const byteDiff = (from: number, to: number): number => Math.max(0, to) - Math.max(0, from);
 
 function setNumber(view: DataView, at: number, value: number): void {
   view.setInt32(at, Math.floor(value / 0x1_0000_0000));

@@ -34,6 +34,19 @@ export class MultiDraft {
     // `finish` writes the number of operations here.
     this.#bodyStart = context.draft.writer.claim(4);
     context.records.begin();
+    this.beginPart(0);
+  }
+
+  /** Attributes the following operations to the part of the request at `index`. */
+  beginPart(index: number): void {
+    this.#context.validator.quotas.part = index;
+  }
+
+  /** Call after the last operation, if all have succeeded. Returns the failure if their net effect exceeds a quota. */
+  checkQuotas(): { failedAt: number; err: number } | undefined {
+    const { validator, draft } = this.#context;
+    const failedAt = validator.quotas.judgeMulti(draft.header.zxid);
+    return failedAt === undefined ? undefined : { failedAt, err: ErrorCode.QUOTAEXCEEDED };
   }
 
   /** Validates an operation and appends it. Returns an ErrorCode. After an error, the draft cannot be finished. */

@@ -116,6 +116,7 @@ export class Prepare {
   }
 
   #end(body: TxnBody | number): Prepared {
+    this.#validator.quotas.prepared(this.#draft.header.zxid, typeof body === "number" ? undefined : body);
     if (typeof body === "number") return this.#draft.refused(body);
     return this.#draft.finished(body, this.#tree.digestEnabled ? this.#records.digest : null, multiError(body));
   }
@@ -136,6 +137,7 @@ export class Prepare {
   applied(zxid: Zxid): void {
     this.#records.applied(zxid);
     this.#validator.applied(zxid);
+    this.#validator.quotas.applied(zxid);
   }
 
   #prepareBody(request: WriteRequest): TxnBody | number {
@@ -171,12 +173,14 @@ export class Prepare {
     for (let op = tryReadNextMultiOp(request); op !== null; op = tryReadNextMultiOp(request)) {
       if (op === undefined) return multi.fail({ partCount, failedAt, err: ErrorCode.MARSHALLINGERROR });
       if (err === ErrorCode.OK) {
+        multi.beginPart(partCount);
         err = multi.perform(op);
         failedAt = partCount;
       }
       partCount++;
     }
-    return err === ErrorCode.OK ? multi.finish() : multi.fail({ partCount, failedAt, err });
+    const failure = err === ErrorCode.OK ? multi.checkQuotas() : { failedAt, err };
+    return failure === undefined ? multi.finish() : multi.fail({ partCount, ...failure });
   }
 
   /**

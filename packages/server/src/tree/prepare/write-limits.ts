@@ -1,14 +1,12 @@
-import { type ACL, QUOTA_PATH, quotaLimitsPath, quotaStatsPath } from "@vivarium/core/protocol";
+import { type ACL, QUOTA_PATH } from "@vivarium/core/protocol";
 import type { DataTree } from "../data-tree.ts";
-import { quotaExceeded } from "../quota.ts";
-import { NONE } from "../store/node-store.ts";
 import { writtenPathBytes } from "../store/owned-nodes.ts";
 import type { ChangeRecords } from "./change-records.ts";
 import type { WriteOp } from "./write-request.ts";
 import type { WriteRules } from "./write-rules.ts";
 
 /**
- * Checks a write against quotas, the per-session ephemeral limit and memory limits. A write that exceeds any of them
+ * Checks a write against the per-session ephemeral limit and memory limits. A write that exceeds any of them
  * fails with QUOTAEXCEEDED.
  */
 export class WriteLimits {
@@ -45,22 +43,5 @@ export class WriteLimits {
     const isTooMuch = this.#records.ephemeralPathBytes(sessionId) + writtenPathBytes(pathLength) > limit;
     if (isTooMuch) this.#rules.onTooManyEphemerals?.(sessionId);
     return isTooMuch;
-  }
-
-  /**
-   * Whether a write exceeds an enforced hard quota. It counts only committed usage, as Apache does, so a burst of
-   * in-flight writes can exceed a limit.
-   */
-  isOverQuota(path: string, count: number, bytes: number): boolean {
-    if (!this.#rules.enforceQuota) return false;
-    const prefix = this.#tree.quotas.prefixOf(path);
-    if (prefix === undefined) return false;
-    const { nodes, quotas } = this.#tree;
-    const limits = nodes.findPath(quotaLimitsPath(prefix));
-    const stats = nodes.findPath(quotaStatsPath(prefix));
-    if (limits === NONE || stats === NONE) return false;
-    const exceeded = quotaExceeded(quotas.trackOf(limits), quotas.trackOf(stats), { count, bytes });
-    if (exceeded !== undefined) this.#rules.onQuotaExceeded?.(prefix, exceeded);
-    return exceeded === "hard";
   }
 }

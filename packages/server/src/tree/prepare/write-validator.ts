@@ -39,6 +39,7 @@ import { Kind } from "../store/node-record.ts";
 import type { ChangeRecord, ChangeRecords } from "./change-records.ts";
 import { PendingRoles } from "./pending-roles.ts";
 import { PendingTenants } from "./pending-tenants.ts";
+import { QuotaCheck } from "./quota-check.ts";
 import { TenantWrites } from "./tenant-writes.ts";
 import type { TxnDraft } from "./txn-draft.ts";
 import { WriteLimits } from "./write-limits.ts";
@@ -66,6 +67,7 @@ export class WriteValidator {
   readonly tenants: PendingTenants;
   readonly #tenantWrites: TenantWrites;
   readonly #pendingRoles = new PendingRoles();
+  readonly quotas: QuotaCheck;
   readonly #tree: DataTree;
   readonly #records: ChangeRecords;
   readonly #auth: AuthRegistry;
@@ -80,6 +82,7 @@ export class WriteValidator {
     this.tenants = new PendingTenants(options.tree.tenants, options.tree.hashSeed);
     this.#tenantWrites = new TenantWrites({ ...options, tenants: this.tenants });
     this.#limits = new WriteLimits(options);
+    this.quotas = new QuotaCheck({ ...options, tenants: this.tenants });
   }
 
   /** Returns the transaction body, or the ErrorCode with which the operation is rejected. */
@@ -152,8 +155,10 @@ export class WriteValidator {
     if (isQuotaNode(path) && !isValidQuotaNode(path, op.data)) return ErrorCode.BADARGUMENTS;
     const dataLength = op.data === null ? 0 : op.data.length;
     const bytes = path.length + dataLength + draft.aclBytes - aclBytesBefore;
-    if (this.#limits.isOverQuota(path, 1, dataLength) || this.#limits.isOutOfMemory(bytes))
-      return ErrorCode.QUOTAEXCEEDED;
+    // The op code takes precedence over the flags.
+    const isOwned = isEphemeral(op.flags) && (op.type === OpCode.create || op.type === OpCode.create2);
+    if (this.quotas.refuses(path, 1, dataLength, isOwned, draft.header.zxid)) return ErrorCode.QUOTAEXCEEDED;
+    if (this.#limits.isOutOfMemory(bytes)) return ErrorCode.QUOTAEXCEEDED;
     if (this.#limits.isOutOfHeap(op, acl)) return ErrorCode.QUOTAEXCEEDED;
     if (isEphemeral(op.flags) && this.#limits.hasTooManyEphemerals(request.sessionId, op, path))
       return ErrorCode.QUOTAEXCEEDED;
@@ -246,6 +251,7 @@ export class WriteValidator {
     draft: TxnDraft,
   ): TxnBody {
     const body = draft.write({ type, path: node.path });
+    this.quotas.deleted(node.path, node.dataLength, node.kind === Kind.ephemeral);
     this.#records.remove(node, parent, draft.header.zxid);
     return body;
   }
@@ -261,7 +267,8 @@ export class WriteValidator {
     if (!this.hasPermission(node, Perms.WRITE, request)) return ErrorCode.NOAUTH;
     if (isQuotaNode(op.path) && !isValidQuotaNode(op.path, op.data)) return ErrorCode.BADARGUMENTS;
     const dataLength = op.data === null ? 0 : op.data.length;
-    if (this.#limits.isOverQuota(op.path, 0, dataLength - node.dataLength)) return ErrorCode.QUOTAEXCEEDED;
+    if (this.quotas.refuses(op.path, 0, dataLength - node.dataLength, false, draft.header.zxid))
+      return ErrorCode.QUOTAEXCEEDED;
     if (!isExpected(node.version, op.version)) return ErrorCode.BADVERSION;
     const version = nextVersion(node.version);
     if (this.#limits.isOutOfMemory(dataLength - node.dataLength)) return ErrorCode.QUOTAEXCEEDED;
