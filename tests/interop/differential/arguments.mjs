@@ -205,13 +205,16 @@ export const zxid = (random) =>
     [1, Number.MAX_SAFE_INTEGER],
   ]);
 
-/** Quota limits in the formats of old and new clients. */
+/**
+ * Quota limits in the formats of old and new clients. There is no reachable hard byte limit, because Apache refuses a write
+ * that shrinks a subtree above that limit.
+ */
 export const limits = [
   "count=5,bytes=-1",
   "count=-1,bytes=40",
   "count=5,bytes=40",
   "count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=4",
-  "count=-1,bytes=-1=;byteHardLimit=60;countHardLimit=-1",
-  "count=2,bytes=20=;byteHardLimit=60;countHardLimit=5",
+  "count=-1,bytes=-1=;byteHardLimit=100000000;countHardLimit=-1",
+  "count=2,bytes=20=;byteHardLimit=-1;countHardLimit=5",
   "count=100000,bytes=100000000",
 ];

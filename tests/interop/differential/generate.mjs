@@ -128,7 +128,9 @@ function chain(random) {
  * Generates a multi. Some come from `chain`. Half of the others use a few related paths, so that their operations
  * interact.
  */
-function multi(random, options) {
+function multi(random) {
+  // Apache checks each operation against a quota, and Vivarium their net effect.
+  const options = { quota: false };
   if (random.chance(0.35)) return { ops: chain(random) };
   const basePath = random.chance(0.5) ? values.path(random, options) : undefined;
   const ops = random.list(random.between(0, 6), () => {

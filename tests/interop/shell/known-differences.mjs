@@ -10,13 +10,19 @@ const REJECTED_LINE = /Unterminated quote|unknown option/;
 const ENDS_SCRIPT = /The script ends at this line/;
 
 /**
- * `createsElsewhere` marks the one case in which both shells create a node, but not the same one. `endsScript` marks
+ * `changesOtherNodes` marks the cases in which Vivarium's shell changes a node that zkCli does not. `endsScript` marks
  * those in which only Vivarium's shell exits.
  */
 export const knownDifferences = [
   { title: "An unterminated quote", matches: ({ own }) => refused(own, /^Unterminated quote/) },
   { title: "U+0085, U+2028 or U+2029 in quotes", matches: ({ own }) => refused(own, /Unicode line separator/) },
   { title: "A malformed ACL entry", matches: ({ own }) => refused(own, /is not an ACL entry/) },
+  {
+    title: "`setquota` with several limits",
+    changesOtherNodes: true,
+    matches: ({ name, apache }) =>
+      name === "setquota" && /an option from this group has already been/.test(apache.message),
+  },
   {
     title: "`whoami` or `history` with an option",
     matches: ({ own }) => refused(own, /^(whoami|history): unknown option/),
@@ -103,7 +109,7 @@ export const knownDifferences = [
   },
   {
     title: "`create -s /` in a chroot",
-    createsElsewhere: true,
+    changesOtherNodes: true,
     matches: ({ apache, own }) =>
       /Created \d{10}/.test(apache.message) && /Created \/\d{10}|Node does not exist: \/\n/.test(own.message),
   },

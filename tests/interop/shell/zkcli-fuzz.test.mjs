@@ -183,8 +183,8 @@ function* compare({ lines }, apacheEffects, ownEffects) {
       const changesLater = runsOn && (words[0] !== "connect" || rest.some(({ changes }) => changes.length > 0));
       const stopsEarly = own.endsScript && !apache.endsScript;
       const known = knownDifferences.find(
-        ({ matches, createsElsewhere = false, endsScript = false }) =>
-          (!changesMore || createsElsewhere) && !changesLater && (!stopsEarly || endsScript) && matches(context),
+        ({ matches, changesOtherNodes = false, endsScript = false }) =>
+          (!changesMore || changesOtherNodes) && !changesLater && (!stopsEarly || endsScript) && matches(context),
       );
       yield known ? { verdict: known.title } : { problem: { line, changesMore, changesLater, apache, own } };
     }

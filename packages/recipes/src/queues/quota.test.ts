@@ -1,6 +1,8 @@
 /** Checks the queues in a namespace that has reached its hard quota. */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { QuotaExceededError, text, type ZooKeeper } from "@vivarium/client";
+import { formatTenant, TENANTS_PATH, type TenantLimits } from "@vivarium/core/protocol";
 import {
   type BaseQueue,
   DelayQueue,
@@ -202,6 +204,45 @@ for (const [name, open] of Object.entries(KINDS)) {
     },
     ENFORCED,
   );
+}
+
+const SUPERUSER = "super:secret";
+const superDigest = `super:${createHash("sha1").update(SUPERUSER).digest("base64")}`;
+
+/** Makes /team a tenant of which every client is a member. */
+async function createTenant({ connect }: TestContext, limits: TenantLimits): Promise<void> {
+  const admin = await connect();
+  await admin.addAuth("digest", SUPERUSER);
+  const members = [{ scheme: "ip", id: "0.0.0.0/0" }];
+  const definition = formatTenant({ name: "team", path: "/team", members, limits, isRemoved: false });
+  await admin.multi().create("/team").create(TENANTS_PATH).create(`${TENANTS_PATH}/team`, definition).commit();
+}
+
+for (const [name, open] of Object.entries(KINDS)) {
+  for (const limits of [{ znodes: 12 }, { bytes: 600 }]) {
+    recipeTest(
+      `${name}: two workers drain a queue that has filled a tenant's limit of ${Object.keys(limits)}`,
+      async (context) => {
+        await createTenant(context, limits);
+        const { queue, put } = open(context.zk);
+        const values: string[] = [];
+        const fillUp = async (): Promise<void> => {
+          while (values.length < 20) {
+            const value = String(values.length).padStart(100, "0");
+            await put(value);
+            values.push(value);
+          }
+        };
+        await assert.rejects(context.server.advanceUntil(fillUp()), QuotaExceededError);
+        assert.ok(values.length >= 5);
+        const workers = [queue, open(await context.connect()).queue].map((each) => startWorker(context, each));
+        await context.advance(20_000);
+        for (const worker of workers) await worker.stop();
+        assert.deepEqual(workers.flatMap(({ jobs }) => jobs).sort(), values);
+      },
+      { settings: { "DigestAuthenticationProvider.superDigest": superDigest } },
+    );
+  }
 }
 
 for (const name of ["Queue", "DelayQueue"] as const) {

@@ -20,6 +20,7 @@ export interface DiscoverySource {
   /** Whether Keeper's nodes are served. */
   servesKeeper(): boolean;
   readonly supportsTtlNodes: boolean;
+  readonly enforcesQuotas: boolean;
   /**
    * Whether ClickHouse is told to batch its reads. It then expects no limit on the size of a request or a response, so
    * tables that it can read from Apache ZooKeeper may become unreadable.
@@ -121,6 +122,7 @@ function dataOf(path: string, source: DiscoverySource, caller: ExtendedCaller): 
     caller.dialect = "vivarium";
     return ascii(source.features(caller).join("\n"));
   }
+  if (path === VirtualPath.enforceQuota) return ascii(String(source.enforcesQuotas));
   if (!source.servesKeeper()) return null;
   if (path === VirtualPath.keeperMaxRequestSize) return ascii(String(source.maxRequestBytes));
   if (path !== VirtualPath.keeperFeatureFlags) return null;

@@ -67,6 +67,7 @@ export class Extensions implements DiscoverySource {
   /** The `extendedWrite` option of `Prepare`. */
   readonly prepareWrite: PrepareOptions["extendedWrite"];
   readonly supportsTtlNodes: boolean;
+  readonly enforcesQuotas: boolean;
   readonly announcesMultiRead: boolean;
   readonly maxRequestBytes: number;
   /** Null if `watchHistoryBytes` is 0, and in read-only mode, where the tree may hold uncommitted transactions. */
@@ -87,6 +88,7 @@ export class Extensions implements DiscoverySource {
     this.#tree = tree;
     this.#isReadOnly = isReadOnly;
     this.supportsTtlNodes = config.extendedTypesEnabled;
+    this.enforcesQuotas = config.enforceQuota;
     this.announcesMultiRead = this.isEnabled && config.announceMultiRead;
     this.maxRequestBytes = options.maxRequestBytes;
     const history = tree.changeRecorder;

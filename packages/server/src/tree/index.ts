@@ -46,7 +46,6 @@ export {
   type WriteRequest,
 } from "./prepare/write-request.ts";
 export type { WriteRules } from "./prepare/write-rules.ts";
-export { quotaExceeded } from "./quota.ts";
 export { type MultiReadLimits, MultiReadMeter, NO_MULTI_READ_LIMITS } from "./reads/multi-read-meter.ts";
 export { writeChildren, writeData, writeStat } from "./reads/node-reply.ts";
 export { MAX_PAGE_CHILDREN } from "./reads/page-weight.ts";

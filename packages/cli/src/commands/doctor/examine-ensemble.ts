@@ -24,6 +24,7 @@ import { differentClusters, digestAlarms, severalLeaders } from "./integrity-fin
 import { sampleMembers } from "./member-states.ts";
 import { examineVersions } from "./old-apache.ts";
 import { queryServer, type ServerInfo } from "./query-servers.ts";
+import { examineQuotas } from "./quota-findings.ts";
 import { serverChecks } from "./server-findings.ts";
 import { sessionFindings } from "./session-findings.ts";
 import { examineLivePasswords } from "./session-passwords.ts";
@@ -275,8 +276,9 @@ async function examineTree(zk: ZooKeeper, limit: number): Promise<Diagnosis> {
           `ACLs deny access to ${plural(denied.length, "subtree")}, such as ${escapeControls(denied[0] ?? "")}. Authenticate as a user who may read the whole tree, for example with --auth-file, or add a readable subtree to the address as a chroot.`,
         ];
   const atVirtualPaths = zk.chrootPath === "/" ? await examineVirtualPaths(zk) : [];
+  const quotas = zk.chrootPath === "/" ? await examineQuotas(zk, limit) : [];
   return {
-    findings: [...survey.findings(), ...atVirtualPaths, ...(await deadlocks(zk, [...parents]))],
+    findings: [...survey.findings(), ...atVirtualPaths, ...quotas, ...(await deadlocks(zk, [...parents]))],
     notes,
     unchecked,
   };

@@ -24,6 +24,14 @@ const ADVICE = new Map<string, Advice>([
       remedy: "Delete the node. If an application needs its data, store that outside /zookeeper.",
     },
   ],
+  [
+    VirtualPath.enforceQuota,
+    {
+      cause: "This node hides the virtual node through which a Vivarium server reports whether it enforces quotas.",
+      evidence: ["setquota and doctor cannot tell whether hard limits apply."],
+      remedy: "Delete the node.",
+    },
+  ],
   [VirtualPath.keeperFeatureFlags, keeperAdvice("feature flags")],
   [VirtualPath.keeperMaxRequestSize, keeperAdvice("request size limit")],
 ]);

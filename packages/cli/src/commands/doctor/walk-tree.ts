@@ -7,6 +7,8 @@ export interface WalkedNode {
 }
 
 export interface WalkOptions {
+  /** Where the walk starts. Default: "/". */
+  readonly root?: string;
   /** The walk stops after about this many nodes. */
   readonly limit: number;
   /** Called for each node whose ACL denies access. */
@@ -23,9 +25,9 @@ const MAX_IN_FLIGHT = 100;
  */
 export async function* walkTree(
   zk: ZooKeeper,
-  { limit, onDenied }: WalkOptions,
+  { root = "/", limit, onDenied }: WalkOptions,
 ): AsyncGenerator<WalkedNode[], boolean, undefined> {
-  const queue = ["/"];
+  const queue = [root];
   let count = 0;
   while (queue.length > 0) {
     if (count >= limit) return false;

@@ -1,5 +1,6 @@
 import { CreateMode, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack, UNLIMITED } from "@vivarium/core/protocol";
+import { enforcesQuotas } from "../../quota-enforcement.ts";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
@@ -9,11 +10,14 @@ import { type TaskContext, walk } from "./walk.ts";
 /** The kinds of limit. Each name is both a flag of `setquota` and a field in the node that stores the limits. */
 const LIMITS = ["count", "bytes", "countHardLimit", "byteHardLimit"] as const;
 
+const NOT_ENFORCED =
+  "Warning: the hard limit is stored, but this server does not enforce it. Set enforceQuota=true on all servers.";
+
 const setquota = command({
   name: "setquota",
   topic: "quotas",
   description:
-    "Limits the number of nodes or bytes in a subtree. Exceeding a soft limit only logs a warning on the servers.",
+    "Limits the number of nodes and bytes in a subtree. A write that exceeds a hard limit fails, and one that exceeds a soft limit is logged. Both need enforceQuota=true on the servers.",
   args: { path: required(path) },
   flags: {
     count: valueFlag("n", integer("nodes", 1, 2 ** 31 - 1), "Soft limit on the number of nodes"),
@@ -21,12 +25,12 @@ const setquota = command({
     countHardLimit: valueFlag("N", integer("nodes", 1, 2 ** 31 - 1), "Hard limit on the number of nodes"),
     byteHardLimit: valueFlag("B", integer("bytes", 0), "Hard limit on the data size"),
   },
-  example: "setquota -N 1000 /app",
+  example: "setquota -N 1000 -B 1000000 /app",
   writes: true,
   async *run(input, { zk, signal, progress }) {
     const { path } = input;
-    if (LIMITS.filter((name) => input[name] !== undefined).length !== 1)
-      throw new ShellUsageError("setquota: specify exactly one of -n, -b, -N and -B. Run it once for each limit.");
+    if (LIMITS.every((name) => input[name] === undefined))
+      throw new ShellUsageError("setquota: specify at least one of -n, -b, -N and -B.");
     if (path === "/" || path.startsWith(QUOTA_PATH)) throw new ShellUsageError(`${path} cannot have a quota.`);
     if ((await zk.exists(path, { signal })) === null) throw new ShellUsageError(`${path} does not exist.`);
     await rejectNestedQuota(zk, path, { signal, progress });
@@ -38,6 +42,8 @@ const setquota = command({
     await zk.create(quotaLimitsPath(path), limits.encode(), { makeParents: true, orSet: true, signal });
     const stats = (await read(zk, quotaStatsPath(path), signal)) ?? (await startCounting(zk, path, signal));
     for (const warning of warnings(limits, stats)) yield value({ warning }, warning);
+    const setsHardLimit = input.countHardLimit !== undefined || input.byteHardLimit !== undefined;
+    if (setsHardLimit && (await enforcesQuotas(zk, signal)) === false) yield notice(NOT_ENFORCED);
   },
 });
 

@@ -7,6 +7,8 @@
 export const VirtualPath = {
   /** The names of the available features, separated by newlines. */
   extensions: "/zookeeper/extensions",
+  /** The server's setting `enforceQuota`: "true" or "false". */
+  enforceQuota: "/zookeeper/enforce-quota",
   /** ClickHouse Keeper's feature flags, as a bit string. */
   keeperFeatureFlags: "/keeper/feature_flags",
   /** The size of the largest request in bytes, as decimal text. */
