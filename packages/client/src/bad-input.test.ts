@@ -200,10 +200,10 @@ const SYNCHRONOUS = [
 ];
 
 for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(ZooKeeper.prototype))) {
-  // These three reads are internal.
+  // These methods are internal.
   if (
     typeof value !== "function" ||
-    ["constructor", "readLifetime", "readWaiters", "readChildrenWithId"].includes(name)
+    ["constructor", "paced", "readLifetime", "readWaiters", "readChildrenWithId"].includes(name)
   )
     continue;
   test(`${name} rejects invalid options, callbacks and surplus arguments with a TypeError that shows its usage`, () =>

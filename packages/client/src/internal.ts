@@ -18,7 +18,7 @@ export { viewMembers } from "./ensemble-view.ts";
 export { ABORTED, markMayHaveHappened } from "./errors.ts";
 export type { WaitersQuery, WaitersResult } from "./extensions/wait-queues.ts";
 export { checkOptions, type OptionNames } from "./known-options.ts";
-export { NO_CONNECT_WARNING } from "./options.ts";
+export { NO_CONNECT_WARNING, PACED } from "./options.ts";
 export { registerErrors } from "./register-errors.ts";
 export {
   BULK,
@@ -44,6 +44,7 @@ export {
 export { withJson } from "./to-json.ts";
 export { allowCommit, chrootOf } from "./transaction.ts";
 export {
+  batchSize,
   canSendNow,
   countLocks,
   findChildren,
@@ -52,6 +53,7 @@ export {
   lockRemainingMs,
   needsSyncBeforeLock,
   onAuthAdded,
+  paced,
   rejectsCalls,
   sleepCount,
   stalledMs,

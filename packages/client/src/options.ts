@@ -192,12 +192,19 @@ export type Settings = Required<Omit<ClientOptions, WithoutDefault>> & {
 } & {
   /** Whether a client without a logger emits a process warning if it gets no first session. */
   printsConnectWarning: boolean;
+  /** See {@link PACED}. */
+  isPaced: boolean;
 };
 
 const noConnectWarning: unique symbol = Symbol("noConnectWarning");
 
 /** A client option for an owner that expects its server to be down at times. It turns off that process warning. */
 export const NO_CONNECT_WARNING: object = { [noConnectWarning]: true };
+
+const isPaced: unique symbol = Symbol("isPaced");
+
+/** A client option for a command that does one job. All its calls back off after THROTTLEDOP, as those of a `paced` view do. */
+export const PACED: object = { [isPaced]: true };
 
 const SESSION: ValueType = {
   expected: "{ id: bigint, password: Uint8Array }, as returned by zk.session",
@@ -285,6 +292,7 @@ export function resolveSettings(options: ClientOptions): Settings {
     resolveSrv: options.resolveSrv,
     onSessionEvent: options.onSessionEvent,
     printsConnectWarning: options.onSessionEvent === undefined && !(noConnectWarning in options),
+    isPaced: isPaced in options,
     logger: options.logger === undefined ? undefined : adaptLogger(options.logger),
     tracer: options.tracer,
     stallGuard: options.stallGuard ?? false,

@@ -12,6 +12,7 @@ import {
   NotEmptyError,
   RequestError,
   SessionExpiredError,
+  ThrottledOpError,
   UnimplementedError,
 } from "./errors.ts";
 import type { ChildListing } from "./extensions/list-children.ts";
@@ -180,6 +181,8 @@ async function childrenOf(zk: TreeClient, path: string, limits: CallOptions): Pr
 export interface TreeDeleteClient extends TreeClient {
   deleteAtomically(paths: readonly string[], options: CallOptions): Promise<unknown>;
   deleteSubtreesAtomically(paths: readonly string[], options: CallOptions): Promise<unknown>;
+  /** Lowers the size of a multi while the server throttles the deletes. */
+  batchSize(maxOperations: number): number;
 }
 
 /**
@@ -187,6 +190,10 @@ export interface TreeDeleteClient extends TreeClient {
  * it.
  */
 const DELETE_BATCH_LIMITS = { maxItems: 500, maxBytes: 64 * 1024, bytesOf: (path: string) => Buffer.byteLength(path) };
+
+const deleteBatches = (zk: TreeDeleteClient, paths: readonly string[]): string[][] => [
+  ...batches(paths, { ...DELETE_BATCH_LIMITS, maxItems: zk.batchSize(DELETE_BATCH_LIMITS.maxItems) }),
+];
 
 /**
  * The number of siblings from which `deleteSubtree` assumes that most are leaves, and tries to delete them in batches
@@ -274,7 +281,7 @@ async function deleteWithoutListing(
   limits: () => CallOptions,
 ): Promise<string[]> {
   const subtrees = paths.length < MIN_SIBLINGS_FOR_BATCH ? paths : await deleteLeaves(zk, paths, limits);
-  const subtreeBatches = [...batches(subtrees, DELETE_BATCH_LIMITS)];
+  const subtreeBatches = deleteBatches(zk, subtrees);
   return (await Promise.all(subtreeBatches.map((batch) => deleteOnServer(zk, batch, limits)))).flat();
 }
 
@@ -362,7 +369,7 @@ async function deleteLeaves(
   paths: readonly string[],
   limits: () => CallOptions,
 ): Promise<string[]> {
-  const pathBatches = [...batches(paths, DELETE_BATCH_LIMITS)];
+  const pathBatches = deleteBatches(zk, paths);
   const areDeleted = await Promise.all(pathBatches.map((batch) => deleteBatch(zk, batch, limits)));
   return pathBatches.filter((_, index) => !areDeleted[index]).flat();
 }
@@ -395,6 +402,8 @@ async function deleteBatch(
   } catch (error) {
     // The batch may have failed because an earlier write was lost. No delete may then be applied without that write.
     const isLost = error instanceof ConnectionLossError || error instanceof SessionExpiredError;
+    // Single deletes would be throttled too.
+    if (error instanceof ThrottledOpError) throw error;
     if (error instanceof RequestError && !error.mayHaveHappened && !isLost) return false;
     throw error;
   }

@@ -1,5 +1,6 @@
 // biome-ignore-all lint/complexity/noArguments: `arguments.length` finds surplus arguments without allocating an array.
 
+import type { Pacer } from "@vivarium/core/base";
 import {
   type ACL,
   type ClientInfo,
@@ -87,6 +88,7 @@ import {
   type ReconfigDetail,
 } from "./operations.ts";
 import { CLIENT_OPTION_TYPES, type ClientOptions, resolveSettings } from "./options.ts";
+import { newPacer, submitPaced } from "./paced-requests.ts";
 import { removeOneShotWatch, setWatch } from "./persistent-watches.ts";
 import { type Data, type Operation, Request } from "./request.ts";
 import {
@@ -156,7 +158,9 @@ export class ZooKeeper implements AsyncDisposable {
   readonly #core: ClientCore;
   /** The chroot path, or "" for none. */
   readonly #chroot: string;
-  readonly #oneShotWatches = new WeakMap<WatchListener, OneShotWatch>();
+  /** Set in a view whose calls back off after THROTTLEDOP, and do not fail. */
+  #pacer: Pacer | undefined;
+  #oneShotWatches = new WeakMap<WatchListener, OneShotWatch>();
 
   /**
    * Starts connecting and returns immediately. Calls are queued until the session is established.
@@ -177,6 +181,7 @@ export class ZooKeeper implements AsyncDisposable {
     const parsed = parseConnectString(target);
     this.#chroot = parsed.chroot + normalizeChroot(settings.chroot);
     this.#core = new ClientCore(parsed, settings);
+    if (settings.isPaced) this.#pacer = newPacer(settings);
   }
 
   // --- nodes
@@ -213,7 +218,7 @@ export class ZooKeeper implements AsyncDisposable {
     request.number = mode;
     request.detail = { acl, ttlMs: ttlMs ?? 0 } satisfies CreateDetail;
     setRequestData(request, data, options.codec);
-    return this.#core.submit(request, options) as Promise<CreateResult>;
+    return this.#submit(request, options) as Promise<CreateResult>;
   }
 
   async #createWithFallbacks(path: string, data: unknown, options: CreateOptions & MaybeCodec): Promise<CreateResult> {
@@ -282,7 +287,7 @@ export class ZooKeeper implements AsyncDisposable {
     request.detail = { acl, ttlMs: 0 } satisfies CreateDetail;
     setRequestData(request, data, options.codec);
     try {
-      await this.#core.submit(request, options);
+      await this.#submit(request, options);
     } catch (error) {
       if (!(error instanceof NodeExistsError)) throw error;
     }
@@ -324,7 +329,7 @@ export class ZooKeeper implements AsyncDisposable {
     }
     const request = this.#request(operations.delete, path);
     setRequestVersion(request, options?.version);
-    return this.#core.submit(request, options) as Promise<void>;
+    return this.#submit(request, options) as Promise<void>;
   }
 
   async #deleteIfExists(path: string, { ifExists: _, ...options }: DeleteOptions): Promise<void> {
@@ -354,7 +359,7 @@ export class ZooKeeper implements AsyncDisposable {
     throwIfError(pathCallError(SIGNATURES.checkAbsent, arguments.length, path, options));
     const request = this.#request(keeperOperations.checkAbsent, path);
     setRequestVersion(request);
-    const exists = await this.#core.submit(request, options).catch((error: unknown) => {
+    const exists = await this.#submit(request, options).catch((error: unknown) => {
       if (error instanceof NoNodeError) return false;
       throw error;
     });
@@ -404,7 +409,7 @@ export class ZooKeeper implements AsyncDisposable {
     const request = this.#request(operations.setData, path);
     setRequestVersion(request, options?.version);
     setRequestData(request, data, options?.codec);
-    return this.#core.submit(request, options) as Promise<Stat>;
+    return this.#submit(request, options) as Promise<Stat>;
   }
 
   async #setDataSafely(path: string, data: unknown, options: SetDataOptions & MaybeCodec): Promise<Stat> {
@@ -439,6 +444,7 @@ export class ZooKeeper implements AsyncDisposable {
    */
   listChildren(path: string, options?: ListChildrenOptions): ChildListing {
     throwIfError(pathCallError(SIGNATURES.listChildren, arguments.length, path, options));
+    const pacer = this.#pacer ?? newPacer(this.#core.settings);
     const host: ListingHost = {
       path,
       fullPath: this.#fullPath(path),
@@ -447,9 +453,9 @@ export class ZooKeeper implements AsyncDisposable {
         request.detail = detail;
         request.isBulk = true;
         this.#attachWatch(request, readOptions.watch);
-        return this.#core.submit(request, readOptions);
+        return submitPaced(this.#core, pacer, request, readOptions);
       },
-      sync: (limits) => this.sync(path, limits),
+      sync: (limits) => this.paced().sync(path, limits),
       nowMs: () => this.#core.driver.nowMs,
     };
     return new ChildListing(host, { ...options });
@@ -486,9 +492,10 @@ export class ZooKeeper implements AsyncDisposable {
   getChildrenWithData(path: string, options: ChildrenWithDataOptions & MaybeCodec = {}): Promise<unknown> {
     const misuse = pathCallError(SIGNATURES.getChildrenWithData, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
+    const zk = options.atomic === true ? this : this.paced();
     const listAtomically = (limits: ConsistencyOptions) =>
-      this.#core.submit(this.#request(listWithData, path), limits) as Promise<ChildrenWithData>;
-    const client = { ...this.#basicOperations(), listAtomically };
+      zk.#submit(this.#request(listWithData, path), limits) as Promise<ChildrenWithData>;
+    const client = { ...zk.#basicOperations(), listAtomically };
     const list = getChildrenWithData(client, path, { ...options });
     const { codec } = options;
     return codec === undefined ? list : list.then((result) => decodeChildren(result, path, codec));
@@ -501,14 +508,14 @@ export class ZooKeeper implements AsyncDisposable {
   getAllChildrenNumber(path: string, options?: ConsistencyOptions): Promise<number> {
     const misuse = pathCallError(SIGNATURES.getAllChildrenNumber, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
-    return this.#core.submit(this.#request(operations.getAllChildrenNumber, path), options) as Promise<number>;
+    return this.#submit(this.#request(operations.getAllChildrenNumber, path), options) as Promise<number>;
   }
 
   /** Returns the paths of this session's ephemeral nodes that start with `prefix`. Requires ZooKeeper 3.6 or later. */
   getEphemerals(prefix = "/", options?: ConsistencyOptions): Promise<string[]> {
     const misuse = pathCallError(SIGNATURES.getEphemerals, arguments.length, prefix, options);
     if (misuse !== undefined) return Promise.reject(misuse);
-    return this.#core.submit(this.#request(operations.getEphemerals, prefix), options) as Promise<string[]>;
+    return this.#submit(this.#request(operations.getEphemerals, prefix), options) as Promise<string[]>;
   }
 
   /**
@@ -518,7 +525,7 @@ export class ZooKeeper implements AsyncDisposable {
   getACL(path: string, options?: ConsistencyOptions): Promise<GetACLResult> {
     const misuse = pathCallError(SIGNATURES.getACL, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
-    return this.#core.submit(this.#request(operations.getACL, path), options) as Promise<GetACLResult>;
+    return this.#submit(this.#request(operations.getACL, path), options) as Promise<GetACLResult>;
   }
 
   /**
@@ -533,14 +540,14 @@ export class ZooKeeper implements AsyncDisposable {
     const request = this.#request(operations.setACL, path);
     request.detail = copyAcl(acl);
     setRequestVersion(request, options?.version);
-    return this.#core.submit(request, options) as Promise<Stat>;
+    return this.#submit(request, options) as Promise<Stat>;
   }
 
   /** Waits until the connected server has caught up with the leader. Later reads see all writes committed before it. */
   sync(path = "/", options?: CallOptions): Promise<void> {
     const misuse = pathCallError(SIGNATURES.sync, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
-    return this.#core.submit(this.#request(operations.sync, path), options) as Promise<void>;
+    return this.#submit(this.#request(operations.sync, path), options) as Promise<void>;
   }
 
   // --- subtrees
@@ -557,14 +564,14 @@ export class ZooKeeper implements AsyncDisposable {
     if (misuse !== undefined) return Promise.reject(misuse);
     const ownOptions = copyOptions(options ?? {});
     if (path !== "/") return ensurePath(this.#basicOperations(), path, ownOptions);
-    return ensureChroot(new ZooKeeper(this.#core, "").#basicOperations(), this.chrootPath, ownOptions);
+    return ensureChroot(this.#view("", this.#pacer).#basicOperations(), this.chrootPath, ownOptions);
   }
 
   /** Returns `path` and all its descendants, parents first. Not atomic. The timeout covers the entire traversal. */
   listSubtree(path: string, options?: ConsistencyOptions): Promise<string[]> {
     const misuse = pathCallError(SIGNATURES.listSubtree, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
-    return listSubtree(this.#basicOperations(), path, options);
+    return listSubtree(this.paced().#basicOperations(), path, options);
   }
 
   /**
@@ -582,20 +589,21 @@ export class ZooKeeper implements AsyncDisposable {
     const misuse = pathCallError(SIGNATURES.deleteSubtree, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
     if (options?.atomic === true) return this.#deleteSubtreesAtomically([path], options) as Promise<void>;
+    const zk = this.paced();
     const deleteAtomically = (paths: readonly string[], limits: CallOptions): Promise<unknown> => {
-      const transaction = this.multi();
+      const transaction = zk.multi();
       for (const nodePath of paths) transaction.delete(nodePath);
       return transaction.commit(limits);
     };
-    const deleteSubtreesAtomically = this.#deleteSubtreesAtomically.bind(this);
-    return deleteSubtree({ ...this.#basicOperations(), deleteAtomically, deleteSubtreesAtomically }, path, options);
+    const deleteSubtreesAtomically = zk.#deleteSubtreesAtomically.bind(zk);
+    return deleteSubtree({ ...zk.#basicOperations(), deleteAtomically, deleteSubtreesAtomically, batchSize: (max) => batchSize(zk, max) }, path, options);
   }
 
   #deleteSubtreesAtomically(paths: readonly string[], options: CallOptions): Promise<unknown> {
     if (paths.length === 1) {
       const request = this.#request(keeperOperations.deleteSubtree, paths[0] as string);
       request.number = NO_NODE_LIMIT;
-      return this.#core.submit(request, options);
+      return this.#submit(request, options);
     }
     const transaction = this.multi();
     for (const path of paths) transaction.deleteSubtree(path);
@@ -628,12 +636,12 @@ export class ZooKeeper implements AsyncDisposable {
       send: (writes: boolean, ops: MultiOp[], options) => {
         const request = new Request(writes ? multiOperationOf(ops) : multiReadOperationOf(ops), "", 0);
         request.detail = ops;
-        return this.#core.submit(request, options) as Promise<MultiResult[]>;
+        return this.#submit(request, options) as Promise<MultiResult[]>;
       },
       sendExtendedReads: (parts, options) => {
         const request = new Request(extendedMultiRead, "", 0);
         request.detail = parts;
-        return this.#core.submit(request, options) as Promise<MultiResult[]>;
+        return this.#submit(request, options) as Promise<MultiResult[]>;
       },
     };
   }
@@ -668,7 +676,7 @@ export class ZooKeeper implements AsyncDisposable {
     throwIfError(argumentError(SIGNATURES.removeWatches, "the kind", kind, WATCH_KIND));
     const request = this.#request(operations.removeWatches, path);
     request.number = WATCHER_TYPES[kind];
-    await this.#core.submit(request, options);
+    await this.#submit(request, options);
     this.#core.machine.exchange.watches.removeAll(request.path, kind);
   }
 
@@ -703,7 +711,7 @@ export class ZooKeeper implements AsyncDisposable {
   whoAmI(options?: CallOptions): Promise<ClientInfo[]> {
     const misuse = callError(SIGNATURES.whoAmI, arguments.length, options);
     if (misuse !== undefined) return Promise.reject(misuse);
-    return this.#core.submit(new Request(operations.whoAmI, "", 0), options) as Promise<ClientInfo[]>;
+    return this.#submit(new Request(operations.whoAmI, "", 0), options) as Promise<ClientInfo[]>;
   }
 
   /**
@@ -717,7 +725,7 @@ export class ZooKeeper implements AsyncDisposable {
     throwIfError(callError(SIGNATURES.features, arguments.length, options));
     if (!this.#core.settings.extensions) return [];
     try {
-      return (await this.#core.submit(new Request(readFeatures, FEATURES_PATH, 0), options)) as string[];
+      return (await this.#submit(new Request(readFeatures, FEATURES_PATH, 0), options)) as string[];
     } catch (error) {
       if (error instanceof RequestError && meansNoFeatures(error.code)) return [];
       throw error;
@@ -735,7 +743,7 @@ export class ZooKeeper implements AsyncDisposable {
     throwIfError(callError(SIGNATURES.getConfig, arguments.length, options));
     const request = new Request(operations.getData, CONFIG_PATH, 0);
     this.#attachWatch(request, options?.watch);
-    return ensembleConfig("getConfig", (await this.#core.submit(request, options)) as GetDataResult);
+    return ensembleConfig("getConfig", (await this.#submit(request, options)) as GetDataResult);
   }
 
   /**
@@ -755,7 +763,7 @@ export class ZooKeeper implements AsyncDisposable {
       failWithBadArguments(request, "leader must be the id of a server");
     const joiningWithLeader = leader === undefined ? joining : `${joining === "" ? "" : `${joining},`}leader=${leader}`;
     request.detail = { joining: joiningWithLeader, leaving, newMembers, fromConfig } satisfies ReconfigDetail;
-    return ensembleConfig("reconfig", (await this.#core.submit(request, options)) as GetDataResult);
+    return ensembleConfig("reconfig", (await this.#submit(request, options)) as GetDataResult);
   }
 
   /**
@@ -815,7 +823,7 @@ export class ZooKeeper implements AsyncDisposable {
     const request = this.#request(listWaitersOperation, path);
     request.detail = query;
     this.#attachWatch(request, options.watch);
-    return this.#core.submit(request, options) as Promise<WaitersResult>;
+    return this.#submit(request, options) as Promise<WaitersResult>;
   }
 
   /** @internal */
@@ -827,7 +835,7 @@ export class ZooKeeper implements AsyncDisposable {
   readChildrenWithId(path: string, id: string, options: CallOptions): Promise<string[]> {
     const request = this.#request(readChildrenWithId, path);
     request.detail = id;
-    return this.#core.submit(request, options) as Promise<string[]>;
+    return this.#submit(request, options) as Promise<string[]>;
   }
 
   /** @internal */
@@ -932,7 +940,26 @@ export class ZooKeeper implements AsyncDisposable {
    */
   chroot(path: string): ZooKeeper {
     throwIfError(pathCallError(SIGNATURES.chroot, arguments.length, path));
-    return new ZooKeeper(this.#core, this.#chroot + normalizeChroot(path));
+    return this.#view(this.#chroot + normalizeChroot(path), this.#pacer);
+  }
+
+  /** @internal See {@link paced}. */
+  paced(onThrottled?: () => void): ZooKeeper {
+    if (this.#pacer !== undefined) return this;
+    const view = this.#view(this.#chroot, newPacer(this.#core.settings, onThrottled));
+    view.#oneShotWatches = this.#oneShotWatches;
+    return view;
+  }
+
+  /** @internal See {@link batchSize}. */
+  get pacer(): Pick<Pacer, "batchSize"> | undefined {
+    return this.#pacer;
+  }
+
+  #view(chroot: string, pacer: Pacer | undefined): ZooKeeper {
+    const view = new ZooKeeper(this.#core, chroot);
+    view.#pacer = pacer;
+    return view;
   }
 
   /**
@@ -977,10 +1004,15 @@ export class ZooKeeper implements AsyncDisposable {
     return request;
   }
 
+  #submit(request: Request, options: ConsistencyOptions | undefined): Promise<unknown> {
+    if (this.#pacer === undefined) return this.#core.submit(request, options);
+    return submitPaced(this.#core, this.#pacer, request, options);
+  }
+
   #read(operation: Operation, path: string, options: ReadOptions | undefined): Promise<unknown> {
     const request = this.#request(operation, path);
     if (options !== undefined) this.#attachWatch(request, options.watch);
-    return this.#core.submit(request, options);
+    return this.#submit(request, options);
   }
 
   #attachWatch(request: Request, listener: WatchListener | undefined): void {
@@ -1125,4 +1157,19 @@ export function rejectsCalls(zk: ZooKeeper): boolean {
 /** Calls `listener` when a server has accepted a new credential. Returns a function that removes the listener. */
 export function onAuthAdded(zk: ZooKeeper, listener: () => void): () => void {
   return zk.credentials.onAdded(listener);
+}
+
+/**
+ * Returns a view of the client for one bulk operation. Its calls back off after THROTTLEDOP, so those in flight together
+ * can take effect in any order, and their arguments must not change until they settle. Recipes that write
+ * need the original client.
+ * @param onThrottled Called when the view begins to slow down.
+ */
+export function paced(zk: ZooKeeper, onThrottled?: () => void): ZooKeeper {
+  return zk.paced(onThrottled);
+}
+
+/** The number of operations, up to `maxOperations`, for the next multi of a bulk operation on a {@link paced} view. */
+export function batchSize(zk: ZooKeeper, maxOperations: number): number {
+  return zk.pacer?.batchSize(maxOperations) ?? maxOperations;
 }

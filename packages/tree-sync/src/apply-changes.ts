@@ -36,10 +36,11 @@ export async function applyChanges(
     done += count;
     store.showProgress?.(done, "changes made", total);
   };
+  const limits = { ...MULTI_LIMITS, maxItems: () => store.batchSize?.(MAX_MULTI_WRITES) ?? MAX_MULTI_WRITES };
   const problems: string[] = [];
   try {
-    for (const batch of batches(revocations, MULTI_LIMITS)) await applyBatch(store, batch, advance);
-    for (const batch of batches(initial, MULTI_LIMITS)) await applyBatch(store, batch, advance);
+    for (const batch of batches(revocations, limits)) await applyBatch(store, batch, advance);
+    for (const batch of batches(initial, limits)) await applyBatch(store, batch, advance);
     // Raise the counters after the creates, because the server may delete a container that has a raised counter and no
     // children.
     await forEachPipelined(store, sequences, async ({ path, sequence }) => {
@@ -111,7 +112,7 @@ async function applyBatch(store: TreeStore, batch: readonly NodeChange[], advanc
   };
   // A multi cannot contain setACL.
   const writable = changes.filter((change) => change.what !== "acl");
-  if (changes.length <= 1 || writable.length < changes.length) return forEachPipelined(store, changes, applyOne);
+  if (changes.length <= 1 || writable.length < changes.length) return forEachPipelined(store, changes, afterDependencies(applyOne));
   try {
     await store.commit(writable.map(writeOf));
     advance(changes.length);
@@ -120,6 +121,26 @@ async function applyBatch(store: TreeStore, batch: readonly NodeChange[], advanc
     // The multi may only have been too large. Otherwise, this stops at the change that fails.
     for (const change of changes) await applyBatch(store, [change], advance);
   }
+}
+
+/**
+ * Makes each change wait for the earlier ones that it can depend on: those of its node, its parent and its children. It
+ * fails without a request if one of them fails.
+ */
+function afterDependencies(apply: (change: NodeChange) => Promise<void>): (change: NodeChange) => Promise<void> {
+  const ofNode = new Map<string, Promise<void>>();
+  const ofChildren = new Map<string, Promise<unknown>>();
+  return (change) => {
+    const { path } = change;
+    const parent = parentOf(path);
+    const applied = Promise.all([ofNode.get(path), ofNode.get(parent), ofChildren.get(path)]).then(() => apply(change));
+    ofNode.set(path, applied);
+    const siblings = Promise.all([ofChildren.get(parent), applied]);
+    // The caller gets the error from `applied`.
+    siblings.catch(() => undefined);
+    ofChildren.set(parent, siblings);
+    return applied;
+  };
 }
 
 const CHECKED_FIELDS = {
@@ -230,9 +251,10 @@ function withGrant(acl: readonly ACL[], granted: number, caller: ACL["id"] | und
   return acl.map((entry) => (grantees.includes(entry) ? { ...entry, perms: entry.perms | granted } : entry));
 }
 
+const MAX_MULTI_WRITES = 500;
 /** Size limits for one multi, which blocks the server while it is applied. */
 const MULTI_LIMITS: BatchLimits<NodeChange> = {
-  maxItems: 500,
+  maxItems: MAX_MULTI_WRITES,
   maxBytes: 256 * 1024,
   bytesOf(change) {
     if (change.what === "delete") return change.path.length;

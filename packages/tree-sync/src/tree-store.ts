@@ -28,7 +28,7 @@ export type Write =
 
 /** Sends requests to an ensemble, through a client or through the REST gateway. All paths are absolute. */
 export interface TreeStore {
-  /** The number of requests that may be in flight. They must take effect in the order of the calls. */
+  /** The number of requests that may be in flight. They may take effect in any order, because a throttled one is repeated. */
   readonly maxInFlight: number;
   /** If true, /zookeeper is an ordinary node. */
   readonly hasChroot?: boolean;
@@ -38,6 +38,8 @@ export interface TreeStore {
   stat(path: string): Promise<(NodeStat & { readonly acl?: readonly ACL[] }) | undefined>;
   /** Applies the writes atomically. */
   commit(writes: readonly Write[]): Promise<void>;
+  /** Returns the number of writes for the next commit, which is less than `maxWrites` under a rate limit. */
+  batchSize?(maxWrites: number): number;
   setAcl(path: string, acl: readonly ACL[], aversion: number): Promise<void>;
   /** Returns `auth` if the session is authenticated, or else its `ip` identity if that is known. */
   caller?(): Promise<ACL["id"] | undefined>;

@@ -1,5 +1,6 @@
 import type { ZooKeeper } from "@vivarium/client";
 import { nearestName } from "@vivarium/core/base";
+import { pacedClient } from "./paced-client.ts";
 import type { ProgressLine } from "../progress-line.ts";
 import type { Command, Shell } from "./commands/command.ts";
 import { type Connection, NotConnectedError } from "./connection.ts";
@@ -86,7 +87,7 @@ export class CommandShell implements Shell {
   }
 
   get zk(): ZooKeeper {
-    return this.connection.zk;
+    return pacedClient(this.connection.zk, this.progress);
   }
 
   get isInteractive(): boolean {

@@ -72,7 +72,7 @@ test("a throttled discovery read does not fail an ordinary write, and is not tak
   const { zk, server, run } = await startHarness();
   server.on("discovery", ({ xid }, connection) => connection.reply(xid, ErrorCode.THROTTLEDOP));
   await Promise.all([zk.delete("/a"), zk.delete("/b"), run(1)]);
-  await Promise.all([assert.rejects(zk.listChildren("/").all(), { name: "ThrottledOpError" }), run(1)]);
+  await Promise.all([assert.rejects(zk.deleteSubtree("/a", { atomic: true }), { name: "ThrottledOpError" }), run(1)]);
   assert.deepEqual([server.discoveries, server.ops], [2, ["delete", "delete"]]);
 });
 

@@ -16,6 +16,7 @@ import {
   readWithLifetime,
   writeAcl,
 } from "./nodes.ts";
+import { batchSize, paced } from "./paced.ts";
 import { hasErrorCode, wasAborted, wasRefused } from "./request.ts";
 
 /** Gives the subtree copier access to the ensemble through the gateway, for one {@link Task}. */
@@ -54,7 +55,7 @@ export class GatewayStore implements TreeStore {
   }
 
   stat(path: string): Promise<NodeStat | undefined> {
-    return statUnless("NONODE", path, this.#task.signal);
+    return statUnless("NONODE", path, this.#task);
   }
 
   async commit(writes: readonly Write[]): Promise<void> {
@@ -62,9 +63,13 @@ export class GatewayStore implements TreeStore {
     this.#isDeleting = writes.every(({ op }) => op === "delete");
   }
 
+  batchSize(maxWrites: number): number {
+    return batchSize(this.#task, maxWrites);
+  }
+
   async setAcl(path: string, acl: readonly ACL[], aversion: number): Promise<void> {
-    const { etag } = await readAcl(path, this.#task.signal);
-    const stat = await statUnless("NOAUTH", path, this.#task.signal);
+    const { etag } = await paced(() => readAcl(path, this.#task.signal), this.#task);
+    const stat = await statUnless("NOAUTH", path, this.#task);
     if (stat !== undefined && stat.aversion !== aversion) throw new Error(`Another client changed the ACL of ${path}.`);
     await this.#write(() => writeAcl(path, acl.map(entryOf), etag));
   }
@@ -87,10 +92,10 @@ export class GatewayStore implements TreeStore {
   async #write(send: () => Promise<void>): Promise<void> {
     this.#task.signal.throwIfAborted();
     try {
-      await send();
+      await paced(send, this.#task);
       this.#hasWritten = true;
     } catch (error) {
-      this.#hasWritten ||= !wasRefused(error);
+      this.#hasWritten ||= !wasRefused(error) && !wasAborted(error);
       throw error;
     }
   }
@@ -99,8 +104,8 @@ export class GatewayStore implements TreeStore {
 async function listNodes(root: string, recursive: boolean, task: Task): Promise<Map<string, Child>> {
   const { signal } = task;
   task.showProgress(`Reading ${root}…`);
-  const node = await readWithLifetime(root, signal);
-  const { acl } = await readAcl(root, signal);
+  const node = await paced(() => readWithLifetime(root, signal), task);
+  const { acl } = await paced(() => readAcl(root, signal), task);
   const nodes = new Map<string, Child>([[root, { ...node, name: "", acl }]]);
   if (!recursive) return nodes;
   for await (const page of listPages(root, { recursive, include: "lifetime", signal })) {
@@ -111,9 +116,9 @@ async function listNodes(root: string, recursive: boolean, task: Task): Promise<
 }
 
 /** Returns the Stat of a node, or undefined if the read fails with this error code. */
-async function statUnless(code: string, path: string, signal: AbortSignal): Promise<NodeStat | undefined> {
+async function statUnless(code: string, path: string, task: Task): Promise<NodeStat | undefined> {
   try {
-    return (await readNode(path, signal)).stat;
+    return (await paced(() => readNode(path, task.signal), task)).stat;
   } catch (error) {
     if (hasErrorCode(error, code)) return undefined;
     throw error;

@@ -3,6 +3,7 @@
 import { pathProblem } from "@vivarium/core/protocol";
 import type { Responses, Stat } from "@vivarium/gateway/responses";
 import { toBase64 } from "@vivarium/tree-sync";
+import { paced } from "./paced.ts";
 import { hasErrorCode, type RequestOptions, request } from "./request.ts";
 
 export type { Stat };
@@ -132,7 +133,7 @@ export async function deleteNode(path: string, recursive: boolean): Promise<void
 
 /** Lists all children of a znode, in any order. The list reflects all transactions up to the returned `zxid`. */
 export async function listNames(path: string): Promise<{ names: string[]; zxid: number }> {
-  const response = await request("GET", endpointUrl("children", path), { query: { limit: PAGE_NAMES } });
+  const response = await paced(() => request("GET", endpointUrl("children", path), { query: { limit: PAGE_NAMES } }));
   const { children, next } = (await response.json()) as Responses["children"];
   const zxid = Number(response.headers.get("zookeeper-zxid"));
   if (next === undefined) return { names: children.map(({ name }) => name), zxid };
@@ -163,7 +164,7 @@ export interface ListOptions {
 /** Yields the children or descendants of a znode page by page, parents first. */
 export async function* listPages(path: string, { signal, ...query }: ListOptions): AsyncGenerator<Child[], void, void> {
   for (let after = ""; ;) {
-    const page = await getJson("children", { path, query: { limit: 1000, ...query, after }, signal });
+    const page = await paced(() => getJson("children", { path, query: { limit: 1000, ...query, after }, signal }), { signal });
     const unreadable = new Set(page.unreadable);
     yield page.children.map((child) => (unreadable.has(child.name) ? { ...child, isUnreadable: true } : child));
     if (page.next === undefined) return;

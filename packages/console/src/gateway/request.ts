@@ -82,8 +82,9 @@ async function errorFromResponse(response: Response): Promise<GatewayError> {
 /** Whether the gateway rejected a request, which therefore had no effect. */
 export const wasRefused = (error: unknown): boolean =>
   error instanceof GatewayError && error.status >= 400 && error.status < 500;
-/** Whether the gateway refused a request because of its rate limit. */
-export const wasThrottled = (error: unknown): boolean => error instanceof GatewayError && error.status === 429;
+/** Whether the gateway or a server refused a request because of a rate limit. */
+export const wasThrottled = (error: unknown): boolean =>
+  error instanceof GatewayError && (error.status === 429 || error.code === "THROTTLEDOP");
 export const wasAborted = (error: unknown): boolean => (error as Error).name === "AbortError";
 /** Whether `error` is a {@link GatewayError} with one of these codes. */
 export const hasErrorCode = (error: unknown, ...codes: string[]): boolean =>

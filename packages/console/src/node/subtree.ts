@@ -1,5 +1,5 @@
 /** Operations on subtrees. */
-import { type BatchLimits, batches } from "@vivarium/core/base";
+import { batches } from "@vivarium/core/base";
 import { isSpecialPath } from "@vivarium/core/protocol";
 import { applyChanges, type Change, collectTree, copyTree, type LiveTree, moveTree } from "@vivarium/tree-sync";
 import { formatCount } from "../components/format.ts";
@@ -16,6 +16,7 @@ import {
   type Stat,
   writeAcl,
 } from "../gateway/nodes.ts";
+import { batchSize, paced } from "../gateway/paced.ts";
 import { hasErrorCode, wasAborted, wasRefused } from "../gateway/request.ts";
 
 /** The number of znodes in a subtree, and the first few names. */
@@ -96,12 +97,9 @@ export function writeAll(changes: readonly Change[], task: Task): Promise<void> 
   return applyChanges(store, changes, { advice }).catch((error) => rethrow(error, store, task));
 }
 
-/** Size limits for one multi, which blocks the server while it is applied. */
-export const DELETE_LIMITS: BatchLimits<string> = {
-  maxItems: 500,
-  maxBytes: 256 * 1024,
-  bytesOf: (path) => path.length,
-};
+/** Divides deletes into multis. These are small, because each blocks the server while it is applied. */
+export const deleteBatches = (paths: readonly string[], task: Task): Iterable<string[]> =>
+  batches(paths, { maxItems: () => batchSize(task, 500), maxBytes: 256 * 1024, bytesOf: (path) => path.length });
 
 /** Lists the znodes of subtrees, children first. */
 async function listForDeletion(roots: readonly string[], task: Task): Promise<string[]> {
@@ -135,8 +133,8 @@ export async function deleteSubtrees(roots: readonly string[], task: Task): Prom
     task.signal.throwIfAborted();
     showCount(task, "Deleting", { done, total: paths.length });
     try {
-      if (batch.length > 1) await multi(batch.map((path) => ({ op: "delete", path })));
-      else for (const path of batch) await deleteNode(path, true);
+      if (batch.length > 1) await paced(() => multi(batch.map((path) => ({ op: "delete", path }))), task);
+      else for (const path of batch) await paced(() => deleteNode(path, true), task);
       done += batch.length;
     } catch (error) {
       if (batch.length === 1 || !wasRefused(error)) throw error;
@@ -147,7 +145,7 @@ export async function deleteSubtrees(roots: readonly string[], task: Task): Prom
     }
   };
   try {
-    for (const batch of batches(paths, DELETE_LIMITS)) await deleteBatch(batch);
+    for (const batch of deleteBatches(paths, task)) await deleteBatch(batch);
   } catch (error) {
     if (done === 0) throw error;
     const count = `${wasAborted(error) ? "" : "At least "}${done.toLocaleString("en")} of ${formatCount(paths.length, "node")}`;
@@ -204,7 +202,7 @@ export async function saveAcl(edit: AclEdit, task?: Task): Promise<number> {
     }
   }
   // This znode is written last, so the version check of that write comes too late for its descendants.
-  const [node, current] = await Promise.all([readNode(path), readAcl(path)]);
+  const [node, current] = await Promise.all([paced(() => readNode(path), task), paced(() => readAcl(path), task)]);
   if (node.stat.czxid !== czxid) throw new Error("Nothing was saved: the node was deleted and recreated. Reload it.");
   if (current.etag !== etag) throw new Error("Nothing was saved: the permissions changed while you were editing them.");
   let writtenCount = 0;
@@ -213,7 +211,7 @@ export async function saveAcl(edit: AclEdit, task?: Task): Promise<number> {
       task?.signal.throwIfAborted();
       if (task !== undefined) showCount(task, "Saving", { done: writtenCount, total: paths.length });
       if (isCancelled()) throw new Error(`Saving the permissions of ${path} was cancelled.`);
-      await writeAcl(target, acl, target === path ? etag : undefined);
+      await paced(() => writeAcl(target, acl, target === path ? etag : undefined), task);
       writtenCount++;
     } catch (error) {
       // A descendant, such as a lock node, may have been deleted since the listing.

@@ -1,14 +1,12 @@
 /** Retries and deletes the dead letters of a queue. */
-import { batches } from "@vivarium/core/base";
 import { formatCount } from "../components/format.ts";
 import { showCount, type Task } from "../components/task.ts";
 import { childOf, endpointUrl, listNames, multi, nameOf } from "../gateway/nodes.ts";
-import { hasErrorCode, request, wasAborted, wasRefused, wasThrottled } from "../gateway/request.ts";
-import { DELETE_LIMITS } from "../node/subtree.ts";
+import { paced } from "../gateway/paced.ts";
+import { hasErrorCode, request, wasAborted, wasRefused } from "../gateway/request.ts";
+import { deleteBatches } from "../node/subtree.ts";
 
 const DEAD_LETTER_NAME = /^dead-\d{10}$/;
-/** The time after which the gateway's rate limit allows requests again. */
-const THROTTLED_MS = 1000;
 
 /** What can be done to all dead letters. */
 export interface BulkAction {
@@ -16,7 +14,7 @@ export interface BulkAction {
   readonly doing: string;
   readonly did: string;
   /** Divides the paths into those that are sent together. */
-  readonly batchesOf: (paths: readonly string[]) => Iterable<readonly string[]>;
+  readonly batchesOf: (paths: readonly string[], task: Task) => Iterable<readonly string[]>;
   /** Applies the action to all of these dead letters, or to none. */
   readonly send: (queue: string, paths: readonly string[]) => Promise<void>;
 }
@@ -39,7 +37,7 @@ export const DELETE: BulkAction = {
   verb: "Delete",
   doing: "Deleting",
   did: "Deleted",
-  batchesOf: (paths) => batches(paths, DELETE_LIMITS),
+  batchesOf: deleteBatches,
   send: (_queue, paths) => multi(paths.map((path) => ({ op: "delete", path }))),
 };
 
@@ -99,7 +97,7 @@ export class BulkRun {
   }
 
   async #sendAll(task: Task, refusals: string[]): Promise<undefined> {
-    for (const batch of this.#action.batchesOf([...this.#remaining])) await this.#send(batch, task, refusals);
+    for (const batch of this.#action.batchesOf([...this.#remaining], task)) await this.#send(batch, task, refusals);
   }
 
   async #send(batch: readonly string[], task: Task, refusals: string[]): Promise<void> {
@@ -107,15 +105,12 @@ export class BulkRun {
     const done = this.#total - this.#remaining.size + refusals.length;
     showCount(task, this.#action.doing, { done, total: this.#total });
     try {
-      await this.#action.send(this.#queue, batch);
+      await paced(() => this.#action.send(this.#queue, batch), task);
       this.#doneCount += batch.length;
       for (const path of batch) this.#remaining.delete(path);
     } catch (error) {
       if (!wasRefused(error)) throw error;
-      if (wasThrottled(error)) {
-        await new Promise((resolve) => setTimeout(resolve, THROTTLED_MS));
-        await this.#send(batch, task, refusals);
-      } else if (batch.length > 1) {
+      if (batch.length > 1) {
         const half = Math.ceil(batch.length / 2);
         await this.#send(batch.slice(0, half), task, refusals);
         await this.#send(batch.slice(half), task, refusals);

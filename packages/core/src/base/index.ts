@@ -19,6 +19,7 @@ export {
   type MemoryKind,
 } from "./memory-account.ts";
 export { editDistance, nearestName } from "./nearest-name.ts";
+export { Pacer } from "./pacer.ts";
 export { markFreed, poisonFreedMemory } from "./poison.ts";
 export { RoundRobinQueue } from "./round-robin-queue.ts";
 export { escapeControls, escapeControlsInLines, redactUrl, redactUrlsIn } from "./safe-text.ts";

@@ -1,4 +1,5 @@
 import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
+import { paced } from "@vivarium/client/internal";
 import { Feature } from "@vivarium/core/protocol";
 import { mapKeyOf } from "@vivarium/recipes/internal";
 import { z } from "zod";
@@ -82,7 +83,8 @@ const list = route({
       schema: ChildrenResponse,
     },
   },
-  async run({ zk, path, query, walks, exchange }) {
+  async run({ zk: client, path, query, walks, exchange }) {
+    const zk = paced(client);
     const { limit, after, recursive, include } = query;
     if (recursive && query.order === "created") {
       throw new Problem(422, "order=created lists the children of one node only; omit either order or recursive");

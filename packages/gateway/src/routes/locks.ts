@@ -1,4 +1,5 @@
 import { RequestError, RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
+import { paced } from "@vivarium/client/internal";
 import {
   ForeignNodeError,
   type InspectLocksOptions,
@@ -59,8 +60,9 @@ const read = route({
     recursive: flag.default(false).describe("Report all locks in the subtree."),
   }),
   responses: { 200: { doc: "Covers every lock format that the recipes support.", schema: LocksResponse } },
-  run: ({ zk, path, query, walks, exchange, accounts }) =>
+  run: ({ zk: client, path, query, walks, exchange, accounts }) =>
     walks.run(exchange, async () => {
+      const zk = paced(client);
       await syncIfRequested(zk, path, query);
       const options = chargedTo(exchange, accounts.requestTimeoutMs);
       if (!query.recursive)

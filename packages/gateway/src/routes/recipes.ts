@@ -1,3 +1,4 @@
+import { paced } from "@vivarium/client/internal";
 import {
   DEAD_LETTER_NAME,
   findRecipes,
@@ -149,7 +150,7 @@ const inspect = route({
       await syncIfRequested(zk, path, query);
       const reserveMemory = (bytes: number) => exchange.reserveMemory(bytes);
       reserveMemory(query.limit * (LISTED_NODE_BYTES + PATHS_PER_ROW * path.length));
-      const view = await inspectNode({ zk, limit: query.limit, reserveMemory }, path);
+      const view = await inspectNode({ zk: paced(zk), limit: query.limit, reserveMemory }, path);
       return jsonReply({ recipe: view && recipeJson(view) });
     }),
 });
@@ -178,7 +179,7 @@ const services = route({
     walks.run(exchange, async () => {
       await syncIfRequested(zk, path, query);
       const reserveMemory = (bytes: number) => exchange.reserveMemory(bytes);
-      const found = await findRecipes({ zk, reserveMemory, isServiceBase: path !== "/" }, path);
+      const found = await findRecipes({ zk: paced(zk), reserveMemory, isServiceBase: path !== "/" }, path);
       return jsonReply({ services: found.services, isComplete: found.isComplete });
     }),
 });
@@ -225,7 +226,7 @@ const overview = route({
   run: ({ zk, path, query, walks, exchange }) =>
     walks.run(exchange, async () => {
       await syncIfRequested(zk, path, query);
-      return jsonReply(await findRecipes({ zk, reserveMemory: (bytes) => exchange.reserveMemory(bytes) }, path));
+      return jsonReply(await findRecipes({ zk: paced(zk), reserveMemory: (bytes) => exchange.reserveMemory(bytes) }, path));
     }),
 });
 

@@ -122,8 +122,15 @@ async function* setAclOfSubtree(shell: Shell, root: string, acl: ACL[], version:
   // Fail before the first change if the root cannot be read.
   await zk.getData(root, { signal });
   yield* await set(root);
-  const setDescendant = async ({ path }: { path: string }) => (path === root ? [] : set(path));
-  const nodes = walk(zk, root, { signal, progress: shell.progress, listsAfterVisit: true });
+  // A throttled change is repeated later, so the listing of its node has to wait for it.
+  const pending = new Map<string, Promise<Result[]>>();
+  const setDescendant = async ({ path }: { path: string }) => {
+    if (path === root) return [];
+    const failures = set(path).finally(() => pending.delete(path));
+    pending.set(path, failures);
+    return failures;
+  };
+  const nodes = walk(zk, root, { signal, progress: shell.progress, listsAfter: (path) => pending.get(path) });
   for await (const failures of mapExisting(nodes, setDescendant)) yield* failures;
 }
 

@@ -1,4 +1,5 @@
 import { NoNodeError, NotEmptyError } from "@vivarium/client";
+import { batchSize } from "@vivarium/client/internal";
 import { PROC_PATH } from "@vivarium/core/protocol";
 import { preserveRoot, type RootOptions } from "@vivarium/tree-sync";
 import type { Shell } from "./command.ts";
@@ -30,10 +31,11 @@ export async function deleteSubtrees(shell: Shell, paths: readonly string[], opt
   }
   const remaining = [...found];
   try {
-    while (remaining.length > 0) {
+    // The first batch has the full size even under a rate limit, so that a small subtree is deleted atomically.
+    for (let size = MAX_BATCH_PATHS; remaining.length > 0; size = batchSize(zk, MAX_BATCH_PATHS)) {
       progress.count(remaining.length, "nodes left");
       const transaction = zk.multi();
-      for (const path of popBatch(remaining, zk.chrootPath)) transaction.delete(path);
+      for (const path of popBatch(remaining, size, zk.chrootPath)) transaction.delete(path);
       await transaction.commit({ signal });
     }
   } catch (error) {
@@ -49,13 +51,13 @@ async function topLevelPaths({ zk, signal }: Shell): Promise<string[]> {
 }
 
 /** Removes the paths for one transaction from the end of `paths`. */
-function popBatch(paths: string[], chroot: string): string[] {
+function popBatch(paths: string[], maxPaths: number, chroot: string): string[] {
   const batch: string[] = [];
   let sizeBytes = 0;
   for (let path = paths.pop(); path !== undefined; path = paths.pop()) {
     batch.push(path);
     sizeBytes += Buffer.byteLength(chroot + path);
-    if (batch.length === MAX_BATCH_PATHS || sizeBytes >= MAX_BATCH_BYTES) break;
+    if (batch.length === maxPaths || sizeBytes >= MAX_BATCH_BYTES) break;
   }
   return batch;
 }

@@ -50,7 +50,7 @@ const lock = command({
   async *run({ path, command, timeout }, shell) {
     const { Mutex } = await import("@vivarium/recipes");
     const limits = timeout === undefined ? {} : { timeoutMs: Math.max(1, timeout * 1000) };
-    const handle = await new Mutex(shell.zk, path).acquire({ signal: shell.signal, ...limits });
+    const handle = await new Mutex(shell.connection.zk, path).acquire({ signal: shell.signal, ...limits });
     yield* whileHeld(handle, shell, command, "lock");
   },
 });
@@ -65,7 +65,7 @@ const elect = command({
   stopsWithoutReader: true,
   async *run({ path, command, listen }, shell) {
     const { LeaderSelector } = await import("@vivarium/recipes");
-    const election = new LeaderSelector(shell.zk, path);
+    const election = new LeaderSelector(shell.connection.zk, path);
     if (listen) {
       if (command.length > 0) throw new ShellUsageError(`Unexpected arguments for elect -l: ${command.join(" ")}.`);
       for await (const leader of election.leaders({ signal: shell.signal })) {

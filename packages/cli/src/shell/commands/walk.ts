@@ -12,8 +12,11 @@ export interface WalkOptions extends TaskContext {
   readonly depth?: number | undefined;
   /** Returns extra options for the listing of each node. */
   readonly options?: (path: string) => ReadOptions;
-  /** Whether to list a node only after it was yielded, which costs a round trip for each node that has children. */
-  readonly listsAfterVisit?: boolean;
+  /**
+   * Makes the walk list a node only after it was yielded and the result of this function has settled. That costs round
+   * trips for each node that has children.
+   */
+  readonly listsAfter?: (path: string) => Promise<unknown> | undefined;
 }
 
 export interface VisitedNode {
@@ -73,9 +76,10 @@ export async function* walk(
 
 /** Yields the listings of a subtree, depth first. The caller must await each reply before it takes the next listing. */
 function* listingsOf(zk: ZooKeeper, root: string, options: WalkOptions): Generator<Listing, void, undefined> {
-  const { signal, depth: maxDepth = Number.POSITIVE_INFINITY, options: extraOptions, listsAfterVisit } = options;
+  const { signal, depth: maxDepth = Number.POSITIVE_INFINITY, options: extraOptions, listsAfter } = options;
   const readNames = async (path: string, depth: number): Promise<string[]> => {
     try {
+      if (listsAfter !== undefined) await listsAfter(path);
       return (await zk.listChildren(path, { signal, ...extraOptions?.(path) }).all()).children.sort();
     } catch (error) {
       if (error instanceof NoNodeError && depth > 0) return [];
@@ -105,7 +109,7 @@ function* listingsOf(zk: ZooKeeper, root: string, options: WalkOptions): Generat
         parent.ahead.push(child);
         parent.requested++;
       }
-      remaining = listsAfterVisit ? remaining - 1 : readAhead(remaining - 1, child);
+      remaining = listsAfter === undefined ? readAhead(remaining - 1, child) : remaining - 1;
     }
     return remaining;
   };

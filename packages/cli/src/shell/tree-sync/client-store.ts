@@ -8,7 +8,7 @@ import {
   UnimplementedError,
   type ZooKeeper,
 } from "@vivarium/client";
-import { getLifetime, parseConnectString } from "@vivarium/client/internal";
+import { batchSize, getLifetime, parseConnectString } from "@vivarium/client/internal";
 import {
   DEFAULT_MAX_SEQUENCE_STEPS,
   type Entry,
@@ -19,6 +19,7 @@ import {
 } from "@vivarium/tree-sync";
 import { integer, valueFlag } from "../commands/parameters.ts";
 import { mapPipelined, type TaskContext, walk } from "../commands/walk.ts";
+import { pacedClient } from "../paced-client.ts";
 import { failureText } from "../results/failure-text.ts";
 
 export const maxSequenceSteps = valueFlag(
@@ -33,7 +34,8 @@ export interface Ensemble {
 }
 
 /** Gives the subtree copier access to an ensemble through a client. */
-export function clientStore({ zk, hosts }: Ensemble, { signal, progress }: TaskContext): TreeStore {
+export function clientStore({ zk: client, hosts }: Ensemble, { signal, progress }: TaskContext): TreeStore {
+  const zk = pacedClient(client, progress);
   return {
     maxInFlight: 256,
     hasChroot: parseConnectString(hosts).chroot !== "",
@@ -61,6 +63,7 @@ export function clientStore({ zk, hosts }: Ensemble, { signal, progress }: TaskC
     async commit(writes) {
       await commit(zk, writes, signal);
     },
+    batchSize: (maxWrites) => batchSize(zk, maxWrites),
     async setAcl(path, acl, version) {
       await zk.setACL(path, [...acl], { version, signal });
     },
