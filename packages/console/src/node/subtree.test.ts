@@ -57,12 +57,12 @@ test("a summary is incomplete if a part of the subtree cannot be listed", async 
 });
 
 test("a delete repeats a multi that a server has throttled, and continues with smaller ones", async (t) => {
-  const children = Array.from({ length: 539 }, (_, index) => ({ name: `n${index}` }));
+  const children = Array.from({ length: 519 }, (_, index) => ({ name: `n${index}` }));
   const refusals = [Response.json({ code: "THROTTLEDOP" }, { status: 503 })];
   const requests = stubFetch(t, (url) => (url === "/v1/multi" && refusals.pop()) || Response.json({ children }));
   await deleteSubtrees(["/a"], { signal: new AbortController().signal, showProgress() {} });
   const sizes = requests.slice(1).map(({ init }) => JSON.parse(String(init.body)).operations.length);
-  assert.deepEqual(sizes, [500, 500, 20, 20]);
+  assert.deepEqual(sizes, [500, 500, 10, 10]);
 });
 
 test("cancelling a delete ends its wait for a rate limit", async (t) => {

@@ -30,7 +30,7 @@ const MAX_PAUSE_MS = 1000;
 const IDLE_MS = 5000;
 /** A server admits a multi of any size, and then refuses requests until its operations are paid for. This is the lowest rate. */
 const MAX_MS_PER_OPERATION = 1000;
-const THROTTLED_BATCH_SIZE = 20;
+const THROTTLED_BATCH_SIZE = 10;
 
 /**
  * Sends the requests of a bulk operation as fast as the server's rate limits allow, and repeats those that it refuses.

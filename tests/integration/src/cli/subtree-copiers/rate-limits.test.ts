@@ -11,11 +11,11 @@ import { silentLogger } from "@vivarium/core/runtime";
 import { openGateway } from "@vivarium/gateway";
 import { TreeCache } from "@vivarium/recipes";
 import { TestServer } from "@vivarium/testkit";
-import { COMMAND_CLIENT_OPTIONS } from "../../../../packages/cli/src/command-client.ts";
-import { walkTree } from "../../../../packages/cli/src/commands/doctor/walk-tree.ts";
-import { runShellScript } from "../../../../packages/cli/src/shell/testing/run-script.ts";
-import * as subtree from "../../../../packages/console/src/node/subtree.ts";
-import { consoleCopy, consoleTask } from "./subtree-copiers/copier-fixture.ts";
+import { COMMAND_CLIENT_OPTIONS } from "../../../../../packages/cli/src/command-client.ts";
+import { walkTree } from "../../../../../packages/cli/src/commands/doctor/walk-tree.ts";
+import { runShellScript } from "../../../../../packages/cli/src/shell/testing/run-script.ts";
+import * as subtree from "../../../../../packages/console/src/node/subtree.ts";
+import { consoleCopy, consoleTask } from "./copier-fixture.ts";
 
 const BRANCHES = 60;
 const NODES = 1 + 2 * BRANCHES;
@@ -25,7 +25,7 @@ const branches = Array.from({ length: BRANCHES }, (_, index) => `/n${index}`);
 async function start(t: TestContext, rule = "10") {
   const settings = { "rateLimit.app": `${rule} below /app`, recursiveDeleteMaxNodes: "1", listMaxNodes: "1" };
   const server = await TestServer.start({ time: "virtual", settings });
-  t.after(() => server.stop());
+  t.after(() => finish(server.stop()));
   const zk = await server.connect();
   const seed = zk.multi().create("/app").create("/app/a");
   for (const branch of branches) seed.create(`/app/a${branch}`, "v").create(`/app/a${branch}/leaf`, "v");
@@ -34,7 +34,7 @@ async function start(t: TestContext, rule = "10") {
   async function finish<T>(work: Promise<T>): Promise<T> {
     let isSettled = false;
     void Promise.allSettled([work]).then(() => (isSettled = true));
-    while (!isSettled) await server.advance(100).then(() => setImmediate());
+    while (!isSettled) await server.advance(250).then(() => setImmediate());
     return work;
   }
   async function shell(...lines: string[]): Promise<string> {
@@ -91,7 +91,7 @@ test("the shell's commands read every node", async (t) => {
 
 test("the shell's commands write every node", async (t) => {
   const { shell, sizeOf } = await start(t);
-  await shell("cp /app/a /app/b true", "mv /app/b /app/c", "deleteall /app/a");
+  await shell("cp -R /app/a /app/b", "mv /app/b /app/c", "deleteall /app/a");
   assert.deepEqual(["/app/a", "/app/b", "/app/c"].map(sizeOf), [0, 0, NODES]);
 });
 
@@ -110,7 +110,7 @@ test("an import makes pipelined changes in the order in which they depend on eac
   // A changed ACL keeps the changes out of a multi.
   const created = branches.flatMap((branch) => [`${branch}/new`, `${branch}/new/child`]).map((path) => [path, "v"]);
   await writeFile(file, JSON.stringify({ "/": { acl: ["world:anyone:cdra"] }, ...Object.fromEntries(created) }));
-  await shell(`import '${file}' -u /app/a --overwrite`);
+  await shell(`import '${file}' -u /app/a -c overwrite`);
   assert.equal(sizeOf("/app/a"), NODES + 2 * BRANCHES);
 });
 
@@ -118,12 +118,12 @@ test("a throttled import leaves room for other clients, although its first multi
   const { server, zk, finish, shell, sizeOf } = await start(t, "10 writes");
   await using folder = await mkdtempDisposable(join(tmpdir(), "vivarium-rate-"));
   const file = join(folder.path, "tree.json");
-  await writeFile(file, JSON.stringify(Object.fromEntries(Array.from({ length: 1100 }, (_, at) => [`/n${at}`, "v"]))));
+  await writeFile(file, JSON.stringify(Object.fromEntries(Array.from({ length: 700 }, (_, at) => [`/n${at}`, "v"]))));
   const imported = shell(`import '${file}' -u /app/b`);
   while (sizeOf("/app/b") <= 600) await Promise.race([setImmediate(), imported]);
   await zk.setData("/app", "served");
   await finish(imported);
-  assert.deepEqual([sizeOf("/app/b"), String(server.node("/app")?.data)], [1101, "served"]);
+  assert.deepEqual([sizeOf("/app/b"), String(server.node("/app")?.data)], [701, "served"]);
 });
 
 test("the console and the gateway read, copy and delete every node", async (t) => {
@@ -143,6 +143,6 @@ test("the console and the gateway read, copy and delete every node", async (t) =
     assert.equal((await finish(fetch("/v1/nodes/app/a?recursive=true", { method: "DELETE" }))).status, 204);
     assert.equal(sizeOf("/app"), 1);
   } finally {
-    await gateway.close();
+    await finish(gateway.close());
   }
 });
