@@ -43,7 +43,9 @@ test("timeoutMs covers the pauses, and its error has the refusal as its cause", 
   const { run, errors } = await startThrottled({ timeoutMs: 3000 });
   await run(3001);
   for (const error of await errors)
-    assert.ok(error instanceof RequestTimeoutError && error.cause instanceof ThrottledOpError && !error.mayHaveHappened);
+    assert.ok(
+      error instanceof RequestTimeoutError && error.cause instanceof ThrottledOpError && !error.mayHaveHappened,
+    );
 });
 
 test("an abort ends a pause, and nothing more is sent", async () => {

@@ -596,7 +596,11 @@ export class ZooKeeper implements AsyncDisposable {
       return transaction.commit(limits);
     };
     const deleteSubtreesAtomically = zk.#deleteSubtreesAtomically.bind(zk);
-    return deleteSubtree({ ...zk.#basicOperations(), deleteAtomically, deleteSubtreesAtomically, batchSize: (max) => batchSize(zk, max) }, path, options);
+    return deleteSubtree(
+      { ...zk.#basicOperations(), deleteAtomically, deleteSubtreesAtomically, batchSize: (max) => batchSize(zk, max) },
+      path,
+      options,
+    );
   }
 
   #deleteSubtreesAtomically(paths: readonly string[], options: CallOptions): Promise<unknown> {

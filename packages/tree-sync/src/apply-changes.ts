@@ -112,7 +112,8 @@ async function applyBatch(store: TreeStore, batch: readonly NodeChange[], advanc
   };
   // A multi cannot contain setACL.
   const writable = changes.filter((change) => change.what !== "acl");
-  if (changes.length <= 1 || writable.length < changes.length) return forEachPipelined(store, changes, afterDependencies(applyOne));
+  if (changes.length <= 1 || writable.length < changes.length)
+    return forEachPipelined(store, changes, afterDependencies(applyOne));
   try {
     await store.commit(writable.map(writeOf));
     advance(changes.length);

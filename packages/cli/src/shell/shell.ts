@@ -1,6 +1,5 @@
 import type { ZooKeeper } from "@vivarium/client";
 import { nearestName } from "@vivarium/core/base";
-import { pacedClient } from "./paced-client.ts";
 import type { ProgressLine } from "../progress-line.ts";
 import type { Command, Shell } from "./commands/command.ts";
 import { type Connection, NotConnectedError } from "./connection.ts";
@@ -11,6 +10,7 @@ import { ShellUsageError } from "./language/shell-usage-error.ts";
 import { quoted } from "./language/tokens.ts";
 import { usageOf } from "./language/usage.ts";
 import { ZKCLI_COMMANDS } from "./language/zkcli-commands.ts";
+import { pacedClient } from "./paced-client.ts";
 import { notice, type Result } from "./results/result.ts";
 import { Watches } from "./watches.ts";
 

@@ -164,7 +164,9 @@ export interface ListOptions {
 /** Yields the children or descendants of a znode page by page, parents first. */
 export async function* listPages(path: string, { signal, ...query }: ListOptions): AsyncGenerator<Child[], void, void> {
   for (let after = ""; ;) {
-    const page = await paced(() => getJson("children", { path, query: { limit: 1000, ...query, after }, signal }), { signal });
+    const page = await paced(() => getJson("children", { path, query: { limit: 1000, ...query, after }, signal }), {
+      signal,
+    });
     const unreadable = new Set(page.unreadable);
     yield page.children.map((child) => (unreadable.has(child.name) ? { ...child, isUnreadable: true } : child));
     if (page.next === undefined) return;

@@ -226,7 +226,9 @@ const overview = route({
   run: ({ zk, path, query, walks, exchange }) =>
     walks.run(exchange, async () => {
       await syncIfRequested(zk, path, query);
-      return jsonReply(await findRecipes({ zk: paced(zk), reserveMemory: (bytes) => exchange.reserveMemory(bytes) }, path));
+      return jsonReply(
+        await findRecipes({ zk: paced(zk), reserveMemory: (bytes) => exchange.reserveMemory(bytes) }, path),
+      );
     }),
 });
 
