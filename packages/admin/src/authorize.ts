@@ -4,6 +4,7 @@
  *
  * - `origin: "vivarium"`, `exposes: "data"`, or `changes: "service"` or `"data"`: the caller must be an administrator.
  *   That is only the superuser, unless `admin.trustRootAcl` is set, because any client can set the ACL of a new root.
+ *   While there are tenants, only the superuser may run those that expose anything or change data.
  * - `exposes: "history"`: the caller must be an administrator, or able to read the same znodes as a client.
  * - `exposes: "sessions"` or `changes: "counters"`: the caller must authenticate if the server requires authentication,
  *   as it must for the commands above.
@@ -16,6 +17,7 @@ import { type Id, Perms } from "@vivarium/core/protocol";
 import { isWildcardAddress, type PeerCertificate } from "@vivarium/core/runtime";
 import { requiredSchemes } from "@vivarium/server/internal/auth";
 import type { ServerInService, ServerStatus } from "@vivarium/server/internal/service";
+import { isSuperuser } from "@vivarium/server/internal/tree";
 import { type Access, type Authorized, type CommandResponse, errorResponse } from "./commands/command.ts";
 
 /**
@@ -143,7 +145,7 @@ const unknownHostProblem = (host: string): string =>
 
 function refuseNonAdministrator(
   server: ServerInService,
-  { origin }: Access,
+  { origin, exposes, changes }: Access,
   { via, credentials, unknownHost }: Caller,
   ids: readonly Id[],
 ): CommandResponse | undefined {
@@ -154,6 +156,8 @@ function refuseNonAdministrator(
   if (!config.adminTrustsRootAcl) return errorResponse(403, SUPERUSER_NEEDED_MESSAGE);
   // These commands bypass roles, so only a caller that roles do not restrict may run them.
   if (tree.roles !== null && !auth.isExemptFromRoles(ids)) return errorResponse(403, "Not authorized");
+  if (!tree.tenants.isEmpty && (exposes !== "nothing" || changes === "data"))
+    return errorResponse(403, TENANTS_MESSAGE);
   const acl = tree.acls.get(tree.nodes.aclId(tree.nodes.findPath("/")));
   const isAdministrator = (grants: (permission: number) => boolean) => ALL_PERMISSIONS.every(grants);
   if (!isAdministrator((permission) => auth.checkACL(acl, permission, ids)))
@@ -182,10 +186,10 @@ const ALL_PERMISSIONS = [Perms.READ, Perms.WRITE, Perms.CREATE, Perms.DELETE, Pe
 const SUPERUSER_NEEDED_MESSAGE =
   "Not authorized: this command bypasses ACLs, so it needs the superuser (DigestAuthenticationProvider.superDigest); see docs/operations/server.md#create-a-superuser";
 
+const TENANTS_MESSAGE = "Not authorized: this command shows or replaces the data of tenants, so it needs the superuser";
+
 const WORLD_ACL_DENIED_MESSAGE =
   "Not authorized: world:anyone does not count for this command. It needs the superuser (DigestAuthenticationProvider.superDigest), or an identity that the ACL of / names with all permissions; see docs/operations/server.md#create-a-superuser";
-
-const isSuperuser = (ids: readonly Id[]): boolean => ids.some(({ scheme }) => scheme === "super");
 
 function matches({ auth }: ServerInService, callerId: Id, entry: Id): boolean {
   if (callerId.scheme !== entry.scheme || callerId.id === null || entry.id === null) return false;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { acl, connect } from "@vivarium/client";
 import { digestId } from "@vivarium/client/internal";
-import { CreateMode } from "@vivarium/core/protocol";
+import { CreateMode, formatTenant, TENANTS_PATH } from "@vivarium/core/protocol";
 import { freePorts, until } from "@vivarium/test-support/processes";
 import type { Caller } from "./authorize.ts";
 import { startAdminFixture } from "./testing/admin-fixture.ts";
@@ -167,4 +167,55 @@ test("dump and history follow the roles", async (t) => {
   await alice.create("/zookeeper/roles", JSON.stringify({ all: { members: ["world:anyone"], paths: { "/": "r" } } }));
   assert.doesNotMatch((await run("dump", ALICE)).text, /classified/);
   assert.equal((await run("history?path=/hers", ALICE)).status, 403);
+});
+
+/** Makes /hers a tenant of alice, with an ephemeral node. Returns a client of the superuser. */
+async function addTenant(t: TestContext, { fixture, alice }: Awaited<ReturnType<typeof start>>) {
+  const auth = [{ scheme: "digest", auth: "super:test" }];
+  const root = await connect(`127.0.0.1:${fixture.server.address.port}`, { auth });
+  t.after(() => root.close());
+  const members = [{ scheme: "digest", id: digestId("alice", "secret") }];
+  await root.create(TENANTS_PATH);
+  await root.create("/hers");
+  const tenant = { name: "hers", path: "/hers", members, limits: {}, isRemoved: false };
+  await root.create(`${TENANTS_PATH}/hers`, formatTenant(tenant));
+  await alice.create("/hers/classified", "classified", { mode: CreateMode.EPHEMERAL });
+  return root;
+}
+
+for (const skipACL of ["false", "true"]) {
+  test(`dump and history keep to a tenant's boundary, also after its deletion, with skipACL=${skipACL}`, async (t) => {
+    const started = await start(t, { skipACL });
+    const { alice, run } = started;
+    await alice.create("/open", "public");
+    const root = await addTenant(t, started);
+    const HISTORY = "history?path=/hers/classified";
+    for (const caller of [ALICE, SUPER]) {
+      assert.match((await run("dump", caller)).text, /classified/);
+      assert.match((await run(HISTORY, caller)).text, /created/);
+    }
+    assert.doesNotMatch((await run("dump", "digest made:up")).text, /classified/);
+    assert.equal((await run(`history?path=${TENANTS_PATH}/hers`, ALICE)).status, 403);
+    assert.equal((await run(HISTORY, "digest made:up")).status, 403);
+    await alice.delete("/hers/classified");
+    assert.equal((await run(HISTORY, "digest made:up")).status, 403);
+
+    await root.delete(`${TENANTS_PATH}/hers`);
+    assert.doesNotMatch((await run(HISTORY, "digest made:up")).text, /created/);
+    assert.match((await run(HISTORY, SUPER)).text, /created/);
+    assert.match((await run("history?path=/open", "digest made:up")).text, /public/);
+  });
+}
+
+test("an administrator who is not the superuser gets no command that shows or replaces a tenant's data", async (t) => {
+  const started = await start(t, { "admin.trustRootAcl": "true" });
+  const { alice, run } = started;
+  await alice.setACL("/", ONLY_ALICE);
+  assert.equal((await run("snapshot", ALICE)).status, 200);
+  await addTenant(t, started);
+  for (const command of ["GET snapshot", "GET files", "GET top", "POST restore"]) {
+    const [method, name = ""] = command.split(" ");
+    assert.match((await run(name, ALICE, method)).text, /data of tenants/, command);
+  }
+  assert.equal((await run("close_session?id=0x1", ALICE, "POST")).status, 404);
 });

@@ -5,13 +5,14 @@ import { NodeDisk } from "@vivarium/core/runtime";
 import {
   changeFields,
   type DataFiles,
+  FormerTenants,
   type HistoryReader,
   historyOf,
   type NodeChange,
   readableChange,
 } from "@vivarium/server/internal/data-files";
 import type { ServerInService } from "@vivarium/server/internal/service";
-import { NONE } from "@vivarium/server/internal/tree";
+import { isSuperuser, NONE } from "@vivarium/server/internal/tree";
 import { type Command, type CommandContext, type CommandResponse, errorResponse } from "./command.ts";
 
 /**
@@ -37,19 +38,25 @@ const ACL_ENTRY_BYTES = 64;
 const busy = new WeakSet<object>();
 
 async function history(server: ServerInService, { query, caller }: CommandContext): Promise<CommandResponse> {
-  const { config, log, tree } = server;
+  const { auth, config, log, tree } = server;
   const path = query.get("path") ?? "";
   if (!path.startsWith("/")) return errorResponse(400, "missing or invalid path: use ?path=/config/app, for example");
   const reader = readerOf(server, path, caller.ids);
   const node = tree.nodes.findPath(path);
-  if (node !== NONE && !reader.hasPermission(tree.acls.get(tree.nodes.aclId(node)), Perms.READ))
-    return errorResponse(403, "Not authorized: the history of a node needs READ permission on it");
+  const isDenied =
+    node === NONE
+      ? auth.isBarred(tree.tenants, path, caller.ids)
+      : !reader.hasPermission(tree.acls.get(tree.nodes.aclId(node)), Perms.READ);
+  if (isDenied) return errorResponse(403, "Not authorized: the history of a node needs READ permission on it");
   if (busy.has(config)) return errorResponse(429, "another history request is in progress; try again shortly");
   busy.add(config);
   try {
     const directory = (parent: string) => join(parent, "version-2");
     const files = { disk: new NodeDisk(), snapshots: directory(config.dataDir), logs: directory(config.dataLogDir) };
-    const { changes, problems } = await newestChanges(files, path, reader);
+    const former = isSuperuser(caller.ids)
+      ? undefined
+      : new FormerTenants(path, { hasTenants: !tree.tenants.isUnused });
+    const { changes, problems } = await newestChanges(files, path, reader, former);
     return { data: { path, changes: newestThatFit(changes), problems } };
   } catch (error) {
     if (isProgrammingError(error)) throw error;
@@ -60,28 +67,28 @@ async function history(server: ServerInService, { query, caller }: CommandContex
   }
 }
 
-/** Checks each entry against the ACL at the time of the entry, and against the current roles. */
-function readerOf({ auth, tree: { roles } }: ServerInService, path: string, ids: readonly Id[]): HistoryReader {
+/** Checks each entry against the ACL at the time of the entry, and against the current roles and tenants. */
+function readerOf({ auth, tree }: ServerInService, path: string, ids: readonly Id[]): HistoryReader {
   return {
     isExemptFromRoles: auth.isExemptFromRoles(ids),
-    hasPermission: (acl, perms) =>
-      auth.checkACL(acl, perms, ids) && (roles === null || auth.checkRoles(roles, path, perms, ids)),
+    hasPermission: (acl, perms) => auth.permits(tree, { path, acl }, perms, ids),
   };
 }
 
 const WITHHELD_MESSAGE =
-  "Some changes are not listed: the node's ACL at that time did not let you read it, or is no longer known. The superuser sees all changes";
+  "Some changes are not listed: the node's ACL at that time did not let you read it, or is no longer known, or the node may have belonged to a former tenant. The superuser sees all changes";
 
 /** The newest changes that the reader may see, oldest first. */
 async function newestChanges(
   files: DataFiles,
   path: string,
   reader: HistoryReader,
+  former: FormerTenants | undefined,
 ): Promise<{ changes: NodeChange[]; problems: string[] }> {
   let isWithheld = false;
   const changes: NodeChange[] = [];
   let bytes = 0;
-  const reading = historyOf(files, path);
+  const reading = historyOf(files, path, former);
   let next = await reading.next();
   for (; next.done !== true; next = await reading.next()) {
     for (const loggedChange of next.value) {
@@ -100,7 +107,9 @@ async function newestChanges(
       }
     }
   }
-  return { changes, problems: isWithheld ? [...next.value, WITHHELD_MESSAGE] : next.value };
+  const later = changes.filter(({ header }) => header.zxid > (former?.throughZxid ?? -1));
+  isWithheld ||= later.length < changes.length;
+  return { changes: later, problems: isWithheld ? [...next.value, WITHHELD_MESSAGE] : next.value };
 }
 
 /** Formats the newest changes that fit into a response. JSON takes up to six bytes for each byte of data. */

@@ -1,6 +1,6 @@
 import { type Id, Perms, parentOf } from "@vivarium/core/protocol";
 import type { ServerInService } from "@vivarium/server/internal/service";
-import { NONE, ROOT } from "@vivarium/server/internal/tree";
+import { isSuperuser, NONE, ROOT } from "@vivarium/server/internal/tree";
 
 /** A client can watch a missing path that is thousands of levels deep, and each level costs a lookup of the whole path. */
 const MAX_MISSING_ANCESTORS = 8;
@@ -10,9 +10,11 @@ const MAX_MISSING_ANCESTORS = 8;
  * Omitting the path would make the response look complete, and skipping many would block the server.
  */
 export function pathMask({ auth, tree }: ServerInService, ids: readonly Id[]): (path: string) => string {
-  if (auth.isExemptFromRoles(ids)) return (path) => path;
+  if (isSuperuser(ids)) return (path) => path;
   const isVisible = (path: string): boolean => {
-    const { nodes, acls, roles } = tree;
+    const { nodes, acls, tenants } = tree;
+    if (auth.isBarred(tenants, parentOf(path), ids)) return false;
+    if (auth.isExemptFromRoles(ids)) return true;
     let parent = path;
     let node = NONE;
     for (let missing = 0; node === NONE; missing++) {
@@ -20,7 +22,7 @@ export function pathMask({ auth, tree }: ServerInService, ids: readonly Id[]): (
       parent = parentOf(parent);
       node = nodes.findPath(parent);
     }
-    if (roles !== null && !auth.checkRoles(roles, parent, Perms.READ, ids)) return false;
+    if (!auth.permits(tree, { path: parent, acl: acls.get(nodes.aclId(node)) }, Perms.READ, ids)) return false;
     for (; auth.checkACL(acls.get(nodes.aclId(node)), Perms.READ, ids); node = nodes.parent(node))
       if (node === ROOT) return true;
     return false;

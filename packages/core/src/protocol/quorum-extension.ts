@@ -66,6 +66,8 @@ export const Capability = {
   secureClientPorts: 1 << 13,
   /** The server has `reconfigEnabled`. Only a server with `secureClientPorts` reports this. */
   reconfiguration: 1 << 14,
+  /** The server enforces the boundaries and limits of tenants. */
+  tenants: 1 << 15,
 } as const;
 
 /** The optional fields. Never reuse a tag. */

@@ -7,6 +7,7 @@ export { aclText, dataFields, dataText, pathText, quoted, sessionText, zxidText 
 export { LineBuffer } from "./line-buffer.ts";
 export { type DeleteSeries, findDeleteSeries } from "./logs/delete-series.ts";
 export { followLog } from "./logs/follow-log.ts";
+export { FormerTenants } from "./logs/former-tenants.ts";
 export { logFilesAt, versionDirectory } from "./logs/log-files.ts";
 export { LogWalk } from "./logs/log-walk.ts";
 export { changeFields, changeText, historyOf, type NodeChange } from "./logs/node-history.ts";

@@ -19,7 +19,7 @@ export function findChildren(options: FindOptions, caller: Caller, reader: Borro
   const path = readText(reader, "path");
   const id = readText(reader, "id");
   const parent = nodes.find(path.bytes, path.start, path.end);
-  const err = options.reads.checkAccess(parent, Perms.READ, caller);
+  const err = options.reads.checkAccess(parent, Perms.READ, caller, path);
   if (err !== ErrorCode.OK) return err;
   options.reads.checkListable(parent);
   const countAt = writer.claim(4);

@@ -1,6 +1,6 @@
 /** ClickHouse Keeper's CheckNotExists (op 501). */
 import { ErrorCode, Perms, pathProblem } from "@vivarium/core/protocol";
-import { type Caller, NONE, type NodeStore, type Reads, type WriteOp } from "../tree/index.ts";
+import type { Caller, NodeStore, Reads, WriteOp } from "../tree/index.ts";
 
 /** Evaluates a check of an existing node that the caller may read, and returns an ErrorCode. */
 export function evaluateCheck(op: WriteOp, actualVersion: number): number {
@@ -15,6 +15,7 @@ export function answerCheck(op: WriteOp, caller: Caller, nodes: NodeStore, reads
   const { path } = op;
   if (pathProblem(path) !== undefined) return ErrorCode.BADARGUMENTS;
   const node = nodes.findPath(path);
-  if (node === NONE) return ErrorCode.OK;
-  return reads.checkAccess(node, Perms.READ, caller) || evaluateCheck(op, nodes.stat(node).version);
+  const err = reads.checkAccess(node, Perms.READ, caller, { bytes: op.bytes, start: op.pathAt, end: op.pathEnd });
+  if (err === ErrorCode.NONODE) return ErrorCode.OK;
+  return err || evaluateCheck(op, nodes.stat(node).version);
 }

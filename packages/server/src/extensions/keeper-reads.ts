@@ -149,7 +149,11 @@ export class KeeperReads {
     if (type === OpCode.exists && request.subarray(pathStart, pathEnd).includes(0)) return ErrorCode.BADARGUMENTS;
     const node = this.#nodes.find(request, pathStart, pathEnd);
     // This does not count towards `listMaxNodes`, because the size of the request already limits it.
-    let err = this.#options.reads.checkAccess(node, Perms.READ, execution.caller);
+    let err = this.#options.reads.checkAccess(node, Perms.READ, execution.caller, {
+      bytes: request,
+      start: pathStart,
+      end: pathEnd,
+    });
     if (err === ErrorCode.OK) err = this.#writeResult(read, node, execution);
     const awaitsCreation = type === OpCode.exists && err === ErrorCode.NONODE;
     if (read.watch && (err === ErrorCode.OK || awaitsCreation)) execution.watched.push(read);

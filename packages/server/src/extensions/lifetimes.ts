@@ -1,6 +1,7 @@
-import { type BorrowedReader, ProtocolError, type Writer } from "@vivarium/core/jute";
+import type { BorrowedReader, Writer } from "@vivarium/core/jute";
 import { ErrorCode, GetLifetimeResponse, ownerTtlMs, Perms } from "@vivarium/core/protocol";
 import { type Caller, Kind, type NodeStore, type Reads } from "../tree/index.ts";
+import { readText } from "./request-text.ts";
 
 /** Executes getLifetime (op 606) and returns an ErrorCode. A Stat does not show that a node is a container or has a TTL. */
 export function getLifetime(
@@ -9,11 +10,9 @@ export function getLifetime(
   reader: BorrowedReader,
   writer: Writer,
 ): number {
-  const size = reader.size();
-  if (size === -1) throw new ProtocolError("the path is null, but a path is required");
-  const pathAt = reader.skip(size);
-  const node = nodes.find(reader.bytes, pathAt, pathAt + size);
-  const err = reads.checkAccess(node, Perms.READ, caller);
+  const path = readText(reader, "path");
+  const node = nodes.find(path.bytes, path.start, path.end);
+  const err = reads.checkAccess(node, Perms.READ, caller, path);
   if (err !== ErrorCode.OK) return err;
   const kind = nodes.kind(node);
   const ttlMs = kind === Kind.ttl ? ownerTtlMs(nodes.owner(node)) : 0;

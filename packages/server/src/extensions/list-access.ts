@@ -1,11 +1,12 @@
 import { ProtocolError } from "@vivarium/core/jute";
-import { type Id, Perms } from "@vivarium/core/protocol";
-import { type AuthRegistry, type NodeId, OPEN_ACL_ID, type ReadableTree } from "../tree/index.ts";
+import { type Id, Perms, type Tenant } from "@vivarium/core/protocol";
+import { type AuthRegistry, hasPathRules, type NodeId, OPEN_ACL_ID, type ReadableTree } from "../tree/index.ts";
 
 // The cost of permission checks, in units of one listed node.
 const ACL_ENTRY_COST = 8;
 const ROLE_CHECK_COST = 16;
 const PATH_CHARS_PER_COST = 8;
+const PREFIX_CHARS_PER_COST = 256;
 
 /** No path contains this name, so only the role patterns `*` and `**` match it. */
 const ANY_NAME = "\0";
@@ -34,30 +35,48 @@ export class ListAccess {
    * request exceeds `listMaxNodes`.
    */
   childrenOf(parent: NodeId): (child: NodeId) => boolean {
-    const { nodes, roles } = this.#tree;
-    if (roles === null) return this.#childAclGrants;
+    const { nodes, tenants } = this.#tree;
+    if (!hasPathRules(this.#tree)) return (child) => this.#aclGrants(child);
     const path = nodes.path(parent);
     const prefix = path === "/" ? path : `${path}/`;
-    // Roles only grant. If one covers every possible name, the children need no lookups of their own.
-    if (this.#roleGrants(prefix + ANY_NAME)) return this.#childAclGrants;
-    return (child) => this.#childAclGrants(child) && this.#roleGrants(prefix + nodes.name(child));
+    const tenant = tenants.of(path);
+    const byParentRules =
+      tenant === undefined ? this.#byRoles(prefix) : (child: NodeId) => this.#aclGrants(child, tenant);
+    if (!tenants.mayHaveBoundaryBelow(path)) return byParentRules;
+    return (child) => {
+      const childPath = prefix + nodes.name(child);
+      this.#spend(Math.floor(prefix.length / PREFIX_CHARS_PER_COST));
+      if (this.#auth.isBarred(tenants, childPath, this.#authInfo)) return false;
+      const own = tenants.of(childPath);
+      return own === undefined ? byParentRules(child) : this.#aclGrants(child, own);
+    };
   }
 
-  readonly #childAclGrants = (child: NodeId): boolean => {
+  #byRoles(prefix: string): (child: NodeId) => boolean {
+    const { nodes, roles } = this.#tree;
+    // Roles only grant. If one covers every possible name, the children need no lookups of their own.
+    if (roles === null || this.#roleGrants(prefix + ANY_NAME)) return (child) => this.#aclGrants(child);
+    return (child) => this.#aclGrants(child) && this.#roleGrants(prefix + nodes.name(child));
+  }
+
+  /** @param tenant the tenant that contains the child, from which the caller is not barred */
+  #aclGrants(child: NodeId, tenant?: Tenant): boolean {
+    const { nodes, acls, readWork } = this.#tree;
     this.#spend(1);
-    this.#tree.readWork.add();
-    const aclId = this.#tree.nodes.aclId(child);
+    readWork.add();
+    const aclId = nodes.aclId(child);
     if (aclId === OPEN_ACL_ID) return true;
     this.#verdictByAclId ??= new Map();
     let verdict = this.#verdictByAclId.get(aclId);
     if (verdict === undefined) {
-      const acl = this.#tree.acls.get(aclId);
+      const acl = acls.get(aclId);
       this.#spend(ACL_ENTRY_COST * acl.length);
-      verdict = this.#auth.checkACL(acl, Perms.READ, this.#authInfo, this.#tree.readWork);
+      verdict = this.#auth.checkACL(acl, Perms.READ, this.#authInfo, readWork);
       this.#verdictByAclId.set(aclId, verdict);
     }
-    return verdict;
-  };
+    if (verdict || tenant === undefined) return verdict;
+    return this.#auth.permitsInTenant(tenant, acls.get(aclId), Perms.READ, this.#authInfo, readWork);
+  }
 
   #roleGrants(path: string): boolean {
     const { roles } = this.#tree;

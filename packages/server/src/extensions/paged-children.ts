@@ -16,7 +16,7 @@ import { readText, type Text } from "./request-text.ts";
 
 export interface PagedChildrenOptions {
   readonly tree: DataTree;
-  /** Checks ACLs and roles. */
+  /** Checks permissions. */
   readonly reads: Reads;
 }
 
@@ -49,8 +49,8 @@ export class PagedChildren {
     // A server that is behind the first page's server lacks children, or even the parent.
     const isBehind = requestedMaxCzxid > this.#tree.lastProcessedZxid;
     const parent = nodes.find(path.bytes, path.start, path.end);
-    if (parent === NONE && isBehind) return ErrorCode.BADVERSION;
-    const err = this.#reads.checkAccess(parent, Perms.READ, caller);
+    const err = this.#reads.checkAccess(parent, Perms.READ, caller, path);
+    if (err === ErrorCode.NONODE && isBehind) return ErrorCode.BADVERSION;
     if (err !== ErrorCode.OK) return err;
     const children = nodes.sortedChildren(parent);
     // A tree from a fuzzy snapshot can be ahead of its last zxid, and a child can be newer than its parent's pzxid.

@@ -58,7 +58,7 @@ export class WaitQueues {
     const query = { kinds, ownPrefix: readText(reader, "ownPrefix"), after: reader.number(), before: reader.number() };
 
     const parent = nodes.find(path.bytes, path.start, path.end);
-    const err = this.#reads.checkAccess(parent, Perms.READ, caller);
+    const err = this.#reads.checkAccess(parent, Perms.READ, caller, path);
     if (err !== ErrorCode.OK) return err;
     this.#reads.checkListable(parent);
     const { children, omitted } = this.#select(parent, query);

@@ -79,7 +79,8 @@ class PageScan {
   readonly #filter: PathFilter;
   readonly #watched: ReplayedPaths;
   readonly #events: ReplayedEvent[] = [];
-  readonly #isReadable = new Map<readonly ACL[], boolean>();
+  /** Only the first check of an ACL adds weight, because the registry caches the result. */
+  readonly #checkedAcls = new Set<readonly ACL[]>();
   #replyBytes = EMPTY_REPLY_BYTES;
   #weight = 0;
 
@@ -145,28 +146,26 @@ class PageScan {
     return events;
   }
 
-  /** The current roles also applied to every record, because the history forgets its records when the roles change. */
+  /**
+   * The current roles also applied to every record, because the history forgets its records when the roles change. It also
+   * does so when a tenant is deleted. The events of a tenant's subtree go to its current members.
+   */
   #couldRead(path: string, recordedAclId: number): boolean {
-    const { tree, auth, history } = this.#options;
-    if (tree.roles !== null && !auth.checkRoles(tree.roles, path, Perms.READ, this.#authInfo)) return false;
-    return this.#grantsRead(history.aclOf(recordedAclId));
+    return this.#mayRead(path, this.#options.history.aclOf(recordedAclId));
   }
 
   /** Whether a node exists at the path now, and the caller may not read it. */
   #isRevoked(path: string): boolean {
     const { nodes, acls } = this.#options.tree;
     const node = nodes.findPath(path);
-    return node !== NONE && !this.#grantsRead(acls.get(nodes.aclId(node)));
+    return node !== NONE && !this.#mayRead(path, acls.get(nodes.aclId(node)));
   }
 
-  #grantsRead(acl: readonly ACL[]): boolean {
-    let isReadable = this.#isReadable.get(acl);
-    if (isReadable === undefined) {
-      this.#weight += acl.length * ACL_ENTRY_WEIGHT;
-      isReadable = this.#options.auth.checkACL(acl, Perms.READ, this.#authInfo, this.#options.tree.readWork);
-      this.#isReadable.set(acl, isReadable);
-    }
-    return isReadable;
+  #mayRead(path: string, acl: readonly ACL[]): boolean {
+    const { tree, auth } = this.#options;
+    if (!this.#checkedAcls.has(acl)) this.#weight += acl.length * ACL_ENTRY_WEIGHT;
+    this.#checkedAcls.add(acl);
+    return auth.permits(tree, { path, acl }, Perms.READ, this.#authInfo, tree.readWork);
   }
 }
 

@@ -20,6 +20,7 @@ export {
   membershipInTree,
 } from "./member-directory.ts";
 export { watchForPauses } from "./pause-monitor.ts";
+export { RemovedTenants } from "./removed-tenants.ts";
 export { type RunningServer, type StopOptions, startOrCleanUp } from "./running-server.ts";
 export { createEnvironment, type IoThreads, type ServerEnvironment, type ServerEvent } from "./server-environment.ts";
 export type { ServerInService } from "./server-in-service.ts";

@@ -9,6 +9,7 @@ import type { DataTree } from "../tree/index.ts";
 import { BaseServer } from "./base-server.ts";
 import { ContainerReaper } from "./container-reaper.ts";
 import { crc32, Database } from "./database.ts";
+import { RemovedTenants } from "./removed-tenants.ts";
 import type { RunningServer } from "./running-server.ts";
 import type { ServerStatus } from "./server-status.ts";
 import { SessionSecret } from "./session-secret.ts";
@@ -43,6 +44,7 @@ export class StandaloneServer extends BaseServer implements RunningServer {
   #server: ZooKeeperServer | null = null;
   #expiry: SessionExpiry | null = null;
   #reaper: ContainerReaper | null = null;
+  #removedTenants: RemovedTenants | null = null;
   #hasServed = false;
   /** The restore that is writing its files, if any. */
   #restoring: Promise<void> | null = null;
@@ -118,6 +120,8 @@ export class StandaloneServer extends BaseServer implements RunningServer {
     this.#expiry.start();
     this.#reaper = new ContainerReaper(server);
     this.#reaper.start();
+    this.#removedTenants = new RemovedTenants(server, { isLeader: true });
+    this.#removedTenants.start();
     this.port.listener.service = server;
   }
 
@@ -154,6 +158,7 @@ export class StandaloneServer extends BaseServer implements RunningServer {
     try {
       this.#expiry?.stop();
       this.#reaper?.stop();
+      this.#removedTenants?.stop();
       this.port.listener.endService("the data is being restored from a snapshot");
       await database.quiesce();
       database.tree = tree;
@@ -212,6 +217,7 @@ export class StandaloneServer extends BaseServer implements RunningServer {
     if (this.#restoring !== null) await this.#restoring.catch(() => {});
     this.#expiry?.stop();
     this.#reaper?.stop();
+    this.#removedTenants?.stop();
     await this.port.close(async () => {
       await this.openDatabase?.storage.flushAll();
       this.#server?.committer.flush();

@@ -16,7 +16,7 @@ export { EnsembleProvider } from "./acl/ensemble-provider.ts";
 export { KeyProvider } from "./acl/key-provider.ts";
 export { Roles, RolesError, type Rule } from "./acl/roles.ts";
 export { SaslProvider, type SaslProviderOptions } from "./acl/sasl-provider.ts";
-export { Tenants, type TenantView } from "./acl/tenants.ts";
+export { definedTenant, readStoredTenant, Tenants, type TenantView } from "./acl/tenants.ts";
 export { type AlternativeNameRule, X509Provider, type X509ProviderOptions } from "./acl/x509-provider.ts";
 export { DataTree, type DataTreeOptions, type TxnResult, ZNODE_BYTES } from "./data-tree.ts";
 export { type Crc32, crc32 } from "./digest/crc32.ts";

@@ -1,5 +1,5 @@
 // The authorization matrix of the client protocol: every op code, for every kind of caller, with and without required
-// authentication, on the leader and through a follower. The matrix of the HTTP ports is in
+// authentication, in and outside a tenant, on the leader and through a follower. The matrix of the HTTP ports is in
 // ../cli/authorization-matrix.test.ts.
 //
 // The cases are generated from `OpCode`, so a new op code fails until it has an expectation. The expectations are
@@ -37,6 +37,7 @@ import {
   SaslToken,
   SetWatches,
   SetWatches2,
+  TENANTS_PATH,
   VirtualPath,
   WatchedPathRequest,
   WatcherRequest,
@@ -48,6 +49,7 @@ import type { Packet, RawClient, Request } from "@vivarium/test-support";
 import * as probe from "@vivarium/test-support";
 import { Ensemble } from "../../../../packages/server/src/ensemble/testing/ensemble.ts";
 import type { Member, Settings } from "../../../../packages/server/src/ensemble/testing/member.ts";
+import { addTenant } from "../../../../packages/server/src/service/testing/tenant-requests.ts";
 
 const { READ, WRITE, CREATE, DELETE, ADMIN } = Perms;
 const DATA = "classified-data";
@@ -86,6 +88,8 @@ interface Expectation {
   readonly allowed?: string;
   /** The error code for a caller without it. Default NOAUTH. */
   readonly refused?: string;
+  /** The error code for a caller that is not a member of the node's tenant, if it differs. */
+  readonly barred?: string;
   /**
    * The secrets that the reply to an allowed request contains. A refused request reveals nothing, changes nothing and
    * sets no watch.
@@ -222,7 +226,7 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
     ),
   ],
   addWatch: [
-    watch("persistent", (node) => probe.addWatch(node, AddWatchMode.PERSISTENT)),
+    { ...watch("persistent", (node) => probe.addWatch(node, AddWatchMode.PERSISTENT)), barred: "NOAUTH" },
     watch("recursive", () => probe.addWatch("/", AddWatchMode.PERSISTENT_RECURSIVE)),
   ],
 
@@ -231,6 +235,7 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
     {
       needs: "session",
       allowed: "NOWATCHER",
+      barred: "NOAUTH",
       request: (path) => encodeRequest(OpCode.checkWatches, WatcherRequest, { path, type: WatcherType.Any }),
     },
   ],
@@ -238,6 +243,7 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
     {
       needs: "session",
       allowed: "NOWATCHER",
+      barred: "OK",
       request: (path) => encodeRequest(OpCode.removeWatches, WatcherRequest, { path, type: WatcherType.Any }),
     },
   ],
@@ -383,10 +389,40 @@ const ROLES = Object.fromEntries([
     { members: [`digest:${digestOf(user)}`, `sasl:${user}`], paths: { "/case-*/**": letters, [CONFIG_PATH]: letters } },
   ]),
 ]);
-const PROTECTIONS: Record<string, { readonly acl: ACL[]; readonly roles?: object }> = {
+
+interface Protection {
+  readonly acl: ACL[];
+  readonly roles?: object;
+  /** If set, the nodes belong to a tenant with these members. */
+  readonly members?: readonly User[];
+  /** Default: those of the mode. */
+  readonly callers?: readonly Caller[];
+}
+
+const PROTECTIONS: Record<string, Protection> = {
   ACLs: { acl: PROTECTED_ACL },
   roles: { acl: [...OPEN_ACL_UNSAFE, ...PROTECTED_ACL], roles: ROLES },
+  "a tenant's boundary": {
+    acl: [...OPEN_ACL_UNSAFE, ...PROTECTED_ACL],
+    members: ["owner"],
+    // The ACL names "reader", who is not a member.
+    callers: [{}, ...callers("digest", ["reader", "owner"]), ...callers("sasl", ["owner"])],
+  },
+  "ACLs in a tenant": {
+    acl: PROTECTED_ACL,
+    members: ["reader", "blind"],
+    callers: callers("digest", ["reader", "blind"]),
+  },
 };
+
+async function createTenant(root: RawClient, users: readonly User[]): Promise<void> {
+  const members = users.flatMap((user) => [
+    { scheme: "digest", id: digestOf(user) },
+    { scheme: "sasl", id: user },
+  ]);
+  for (const request of [probe.create(TENANTS_PATH), probe.create("/tenant"), addTenant("tenant", { members })])
+    assert.equal(await root.outcome(request), "OK");
+}
 
 async function startEnsemble(settings: Settings): Promise<Ensemble> {
   const ensemble = new Ensemble({
@@ -428,7 +464,12 @@ interface Observation {
   readonly notifies: boolean;
 }
 
-function expected(expectation: Expectation, caller: Caller, { requiredScheme }: Mode): Observation {
+function expected(
+  expectation: Expectation,
+  caller: Caller,
+  { requiredScheme }: Mode,
+  { members }: Protection,
+): Observation {
   const {
     needs,
     allowed = "OK",
@@ -441,7 +482,9 @@ function expected(expectation: Expectation, caller: Caller, { requiredScheme }: 
   if (needs !== "nothing" && requiredScheme !== undefined && caller.scheme !== requiredScheme) {
     return { err: "SESSIONCLOSEDREQUIRESASLAUTH", ...noEffects };
   }
-  const perms = caller.user === undefined ? 0 : (permsOf(USERS[caller.user]) ?? 0);
+  const isBarred = members !== undefined && !members.some((user) => user === caller.user);
+  if (isBarred && expectation.barred !== undefined) return { err: expectation.barred, ...noEffects };
+  const perms = caller.user === undefined || isBarred ? 0 : (permsOf(USERS[caller.user]) ?? 0);
   if (typeof needs === "number" && (needs & perms) === 0) return { err: refused, ...noEffects };
   const visible = reveals.filter((secret) => secret !== HASH || (perms & ADMIN) !== 0);
   return { err: allowed, reveals: visible, changesTree, notifies };
@@ -508,11 +551,12 @@ test("every op code has an expectation in the authorization matrix", () => {
 });
 
 for (const [modeName, mode] of Object.entries(MODES)) {
-  for (const [protection, { acl, roles }] of Object.entries(PROTECTIONS)) {
-    // Required authentication is checked before, and independently of, ACLs and roles.
-    if (roles !== undefined && mode.requiredScheme !== undefined) continue;
+  for (const [protectionName, protection] of Object.entries(PROTECTIONS)) {
+    const { acl, roles, members } = protection;
+    // Required authentication is checked before, and independently of, ACLs, roles and tenants.
+    if ((roles ?? members) !== undefined && mode.requiredScheme !== undefined) continue;
     for (const role of ["leader", "follower"]) {
-      test(`every op code is authorized by ${protection} on a ${role} with ${modeName}`, async () => {
+      test(`every op code is authorized by ${protectionName} on a ${role} with ${modeName}`, async () => {
         const ensemble = await startEnsemble(mode.settings);
         const member = ensemble.members.find((candidate) => candidate.role === role);
         assert.ok(member);
@@ -521,20 +565,23 @@ for (const [modeName, mode] of Object.entries(MODES)) {
         const setup = [probe.create("/open"), probe.setACL(CONFIG_PATH, acl)];
         if (roles !== undefined) setup.push(probe.create(ROLES_PATH, { data: JSON.stringify(roles) }));
         for (const request of setup) assert.equal(await root.outcome(request), "OK");
+        if (members !== undefined) await createTenant(root, members);
 
         let cases = 0;
         for (const [op, expectations] of Object.entries({ ...EXPECTATIONS, ...EXTENDED_EXPECTATIONS })) {
+          // The configuration belongs to no tenant.
+          if (op === "reconfig" && members !== undefined) continue;
           for (const expectation of expectations) {
-            for (const caller of mode.callers) {
+            for (const caller of protection.callers ?? mode.callers) {
               const title = `${op} ${expectation.name ?? ""} as ${caller.scheme ?? "world"}:${caller.user ?? "anyone"}`;
               const actual = await observe(
                 { ensemble, root, member, acl },
-                `/case-${++cases}`,
+                `${members === undefined ? "" : "/tenant"}/case-${++cases}`,
                 caller,
                 expectation,
                 mode,
               );
-              assert.deepEqual({ title, ...actual }, { title, ...expected(expectation, caller, mode) });
+              assert.deepEqual({ title, ...actual }, { title, ...expected(expectation, caller, mode, protection) });
               if (op === "reconfig") await root.call(probe.reconfig({ leavingServers: "9" }));
             }
           }
@@ -544,3 +591,29 @@ for (const [modeName, mode] of Object.entries(MODES)) {
     }
   }
 }
+
+test("no request shows a client whether a node exists in a tenant of which it is not a member", async () => {
+  const ensemble = await startEnsemble({});
+  const [root, outsider] = [await ensemble.client(ensemble.leader), await ensemble.client(ensemble.leader)];
+  await logIn(root, "digest", "root");
+  await createTenant(root, ["owner"]);
+  for (const path of ["/open", "/tenant/present", `/tenant/present/${CHILD}`]) await root.call(probe.create(path));
+  await outsider.call(probe.getData(VirtualPath.extensions));
+  const fromLaterServer = { afterCzxid: 1, afterName: "", maxCzxid: 2 ** 50, limit: 1, watch: false };
+  const requests = [
+    ...Object.values({ ...EXPECTATIONS, ...EXTENDED_EXPECTATIONS })
+      .flat()
+      .filter(({ needs, barred }) => typeof needs === "number" || barred !== undefined)
+      .map(({ request }) => request),
+    (path: string) => encodeRequest(ExtendedOp.listChildren, ListChildrenRequest, { path, ...fromLaterServer }),
+  ];
+  for (const request of requests) {
+    const answerFor = async (node: string) => {
+      outsider.take();
+      const { err, body } = await outsider.call(request(node));
+      return { type: request(node).type, err, body: Buffer.from(body), packets: outsider.take().length };
+    };
+    assert.deepEqual(await answerFor("/tenant/present"), await answerFor("/tenant/missing"));
+  }
+  await ensemble.end();
+});

@@ -145,7 +145,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "watch events skip the ACL check",
         file: "service/zookeeper-server.ts",
-        from: "return acl !== undefined && this.auth.checkACL(acl, Perms.READ, authInfo, work);",
+        from: "return acl !== undefined && this.auth.permits(this.tree, { path, acl }, Perms.READ, authInfo, work);",
         to: "return true;",
         fails: /no event is sent for an unreadable node/,
       },

@@ -46,12 +46,22 @@ export interface KnownNode {
   readonly acl?: { readonly entries: readonly ACL[]; readonly zxid: Zxid } | undefined;
 }
 
+interface LogObserver {
+  record(txn: Txn): void;
+  missed(zxid: Zxid): void;
+}
+
 /**
  * Yields the changes to a node that are still in the logs, oldest first. The server may be running.
+ * @param observer receives every transaction, and the zxids up to which some may be missing
  * @returns a message, without a full stop, for each damaged part or gap of the log, where changes may be missing
  * @throws StorageError if there is no log
  */
-export async function* historyOf(files: DataFiles, path: string): AsyncGenerator<NodeChange[], string[], undefined> {
+export async function* historyOf(
+  files: DataFiles,
+  path: string,
+  observer?: LogObserver,
+): AsyncGenerator<NodeChange[], string[], undefined> {
   const { disk, logs } = files;
   const walk = new LogWalk(await LogContinuity.read(disk, files));
   const snapshot = (await listSnapshots(disk, files.snapshots)).at(-1);
@@ -71,6 +81,8 @@ export async function* historyOf(files: DataFiles, path: string): AsyncGenerator
         }
         const { txn } = recordOf(entry, zxid, offset);
         if (txn === undefined) history.forgetAcl();
+        if (txn === undefined || step?.kind === "gap") observer?.missed(zxid - (txn === undefined ? 0 : 1));
+        if (txn !== undefined) observer?.record(txn);
         const changes = txn === undefined ? [] : history.apply(txn);
         return changes.length === 0 ? undefined : changes;
       },

@@ -29,7 +29,7 @@ export interface LeaderTermOptions extends TermOptions {
   readonly diskMonitor: DiskMonitor;
   readonly election: Pick<
     ElectionDriver,
-    "historyOf" | "hasAnnounced" | "otherMembers" | "hasApacheMember" | "isStopping"
+    "historyOf" | "hasAnnounced" | "hasHeardFrom" | "otherMembers" | "hasApacheMember" | "isStopping"
   >;
   /** See `LeaderOptions.drainTimeoutMs`. */
   drainTimeoutMs(): number;
@@ -331,6 +331,7 @@ export class LeaderTerm implements Term {
       failover: this.#failover,
       isTransferRequested: () => this.#transfer !== null,
       hasApacheMember: () => this.#peer.election.hasApacheMember,
+      hasHeardFrom: (serverId) => this.#peer.election.hasHeardFrom(serverId),
       hasAnnounced: (serverId, capability) => this.#peer.election.hasAnnounced(serverId, capability),
     });
     this.#serving.begin();

@@ -2,6 +2,7 @@ import { internalSizes } from "@vivarium/core/base";
 import { type BorrowedBytes, BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
+  Capability,
   ErrorCode,
   ExtendedOp,
   ForwardedRequestHeader,
@@ -21,7 +22,7 @@ import type { ClientConnection, ClientListener, PendingRequest } from "../../con
 import { FencedPath, readForwardedWrite } from "../../extensions/index.ts";
 import { SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
 import { LeaderPath, type OwnedWrite } from "../../requests/index.ts";
-import { ContainerReaper, crc32, type ZooKeeperServer } from "../../service/index.ts";
+import { ContainerReaper, crc32, RemovedTenants, type ZooKeeperServer } from "../../service/index.ts";
 import { leaderSessionCheck, type Session, SessionExpiry, SessionTracker } from "../../sessions/index.ts";
 import type { WriteRequest } from "../../tree/index.ts";
 import {
@@ -80,6 +81,8 @@ export interface ServingLeaderOptions extends TermOptions {
   /** Whether this server has asked for a leadership transfer, even if the machine has not seen that yet. */
   isTransferRequested(): boolean;
   hasApacheMember(): boolean;
+  /** Whether a member has sent an election notification since this server started. */
+  hasHeardFrom(serverId: number): boolean;
   /** Whether a member's latest election notification has announced this capability. */
   hasAnnounced(serverId: number, capability: number): boolean;
 }
@@ -102,6 +105,7 @@ export class ServingLeader {
   readonly #path: FencedPath<ClientConnection, PendingRequest>;
   readonly #forwardedQueue: ForwardedQueue;
   readonly #containerReaper: ContainerReaper;
+  readonly #removedTenants: RemovedTenants;
   readonly #flushTimes: FlushTimes;
   /** The callbacks of the local clients' syncs that wait for a quorum, by sync ID. */
   readonly #syncs = new Map<number, () => void>();
@@ -173,6 +177,7 @@ export class ServingLeader {
       this.#resumptions.keepWaitingAlive();
     });
     this.#containerReaper = new ContainerReaper(server);
+    this.#removedTenants = new RemovedTenants(server, { isLeader: true });
   }
 
   #newLeaderPath(): LeaderPath {
@@ -193,6 +198,7 @@ export class ServingLeader {
       sessions,
       checkSession,
       hasApacheMember: () => this.#options.hasApacheMember(),
+      memberWithoutTenants: () => [...membership.members.keys()].find((id) => this.#ignoresTenants(id)),
       replication: {
         nextZxid: () => ++this.#zxid,
         released: () => reusableThroughZxid(database, memberLog.committed),
@@ -215,6 +221,7 @@ export class ServingLeader {
     database.computesDigests = true;
     this.#expiry.start();
     this.#containerReaper.start();
+    this.#removedTenants.start();
     failover?.start();
     server.sessionCloser.closeOrphaned();
     serve(server, this.#machine.epoch);
@@ -226,6 +233,7 @@ export class ServingLeader {
     this.#forwardedQueue.stop();
     this.#expiry.stop();
     this.#containerReaper.stop();
+    this.#removedTenants.stop();
   }
 
   /** The size of the forwarded requests that wait to be proposed. */
@@ -329,6 +337,11 @@ export class ServingLeader {
       log.warn(`refused a reconfig, because ${obstacle.reason}`, { servers: obstacle.servers.join() });
       return obstacle.code;
     }
+    const joiner = result.members.find(({ id }) => !membership.members.has(id) && this.#ignoresTenants(id));
+    if (joiner !== undefined && !this.server.tree.tenants.isEmpty) {
+      log.warn("refused a reconfig, because a new member cannot enforce tenants; upgrade it", { server: joiner.id });
+      return ErrorCode.BADARGUMENTS;
+    }
     const own = result.members.find(({ id }) => id === membership.id);
     const isTlsOnly = own?.secureClient !== undefined && own.client === undefined;
     if (isTlsOnly && membership.self.client !== undefined && !config.mayOpenSecurePort) {
@@ -348,6 +361,14 @@ export class ServingLeader {
     // An observer that syncs from a follower has no connection, and counts in no quorum.
     const mayBeRelayed = settings.observerMasterPort !== undefined && membership.isObserver(serverId);
     return mayBeRelayed && this.#options.hasAnnounced(serverId, capability);
+  }
+
+  /** Whether a server is known to run Apache ZooKeeper or Vivarium 1.0. One that is down must not block new tenants. */
+  #ignoresTenants(serverId: number): boolean {
+    const { learners } = this.#machine;
+    if (serverId === this.#options.membership.id) return false;
+    if (learners.linkOf(serverId) !== undefined) return !learners.supports(serverId, Capability.tenants);
+    return this.#options.hasHeardFrom(serverId) && !this.#options.hasAnnounced(serverId, Capability.tenants);
   }
 
   /** Handles a client request that a learner has forwarded in a REQUEST packet. */

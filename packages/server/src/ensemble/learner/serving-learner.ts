@@ -16,7 +16,7 @@ import {
 } from "@vivarium/core/protocol";
 import { SampledTimer } from "../../metrics/index.ts";
 import type { PacketStream } from "../../quorum-transport/index.ts";
-import type { ZooKeeperServer } from "../../service/index.ts";
+import { RemovedTenants, type ZooKeeperServer } from "../../service/index.ts";
 import { type Session, SessionExpiry } from "../../sessions/index.ts";
 import type { StepKind } from "../../tree/index.ts";
 import type { CommittedEntry, Learner, LearnerInput, LearnerOutput } from "../../zab/index.ts";
@@ -67,6 +67,7 @@ export class ServingLearner {
   readonly #forwarding: Forwarding;
   readonly #path: LearnerPath;
   readonly #alarmCloser: DigestAlarmCloser;
+  readonly #removedTenants: RemovedTenants;
   /** Expires local sessions; null if they are disabled. */
   readonly #expiry: SessionExpiry | null;
   readonly #flushTimes: FlushTimes;
@@ -98,6 +99,7 @@ export class ServingLearner {
       replaysWrites: config.connectionHoldMs > 0 && settings.observerMasterPort === undefined,
     });
     this.server = server;
+    this.#removedTenants = new RemovedTenants(server, { isLeader: false });
     this.failover = this.#newFailover();
     this.#forwarding = {
       get consumesImmediately() {
@@ -160,6 +162,7 @@ export class ServingLearner {
   begin(): void {
     const { machine, serve } = this.#options;
     this.failover?.start();
+    this.#removedTenants.start();
     this.#awaitExactTree();
     serve(this.server, machine.epoch, () => this.#serveObservers());
   }
@@ -169,6 +172,7 @@ export class ServingLearner {
     this.server.committer.flush();
     this.server.committer.stop();
     this.#alarmCloser.end();
+    this.#removedTenants.stop();
     this.failover?.stop();
     this.#expiry?.stop();
   }

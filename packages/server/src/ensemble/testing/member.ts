@@ -60,11 +60,13 @@ export function secondHostOf(id: number): string {
 }
 
 /** Overwrites the magic number of Vivarium's extension in everything that is sent to a leader, and optionally in votes. */
-function withoutExtension(network: Network, { inVotes }: { inVotes: boolean }): Network {
+function withoutExtension(
+  network: Network,
+  { inVotes, edit = (text) => text.replaceAll("VIVA", "NONE") }: { inVotes: boolean; edit?: (text: string) => string },
+): Network {
   const hide = (connection: Connection): Connection => {
     const write = connection.write.bind(connection);
-    connection.write = (bytes) =>
-      write(Buffer.from(Buffer.from(bytes).toString("latin1").replaceAll("VIVA", "NONE"), "latin1"));
+    connection.write = (bytes) => write(Buffer.from(edit(Buffer.from(bytes).toString("latin1")), "latin1"));
     return connection;
   };
   const carriesVotes = (port: number): boolean => inVotes && port === ELECTION_PORT;
@@ -76,6 +78,11 @@ function withoutExtension(network: Network, { inVotes }: { inVotes: boolean }): 
       return options.port === QUORUM_PORT || carriesVotes(options.port) ? hide(connection) : connection;
     },
   };
+}
+
+/** Clears `Capability.tenants`, which is the highest bit of the third byte after the extension's mark. */
+function withoutTenants(text: string): string {
+  return text.replace(/(?<=VIVA..)./gs, (byte) => String.fromCharCode(byte.charCodeAt(0) & 0x7f));
 }
 
 /** Runs the clock for as long as a promise needs that also waits for real I/O, such as the import of a module. */
@@ -101,6 +108,8 @@ export class Member {
   settings: Settings = {};
   /** Whether the others take this member for an Apache server, also in elections. It takes effect at the next start. */
   posesAsApache = false;
+  /** Whether this member announces no support for tenants, as Vivarium 1.0 does. It takes effect at the next start. */
+  hidesTenants = false;
   /** Why this member cannot replace its zoo.cfg, as its next start finds out. */
   configObstacle: string | undefined;
   disk: MemoryDisk;
@@ -186,7 +195,8 @@ export class Member {
     assert.ok(this.#process === null, `server ${this.id} is already running`);
     const { clock, network, hidesExtension } = this.#options;
     const config = await this.#configFrom(this.#effectiveSettings);
-    const host = network.host(this.host, secondHostOf(this.id));
+    const own = network.host(this.host, secondHostOf(this.id));
+    const host = this.hidesTenants ? withoutExtension(own, { inVotes: true, edit: withoutTenants }) : own;
     const serverProcess = {
       clock: new KillableClock(clock),
       network: new KillableNetwork(

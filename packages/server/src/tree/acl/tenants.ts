@@ -1,6 +1,7 @@
 import { type BorrowedBytes, utf8Read } from "@vivarium/core/jute";
 import {
   formatTenant,
+  PROC_PATH,
   parentPath,
   parseTenant,
   QUOTA_PATH,
@@ -82,6 +83,14 @@ export class Tenants implements TenantView {
   /** Returns the tenants whose root is below the path, which must not be "/". */
   below(path: string): Iterable<Tenant> {
     return path.length < this.#maxPathLength ? (this.#below.get(path) ?? NO_TENANTS) : NO_TENANTS;
+  }
+
+  /** Whether a child of the node at this path can be a tenant's root or {@link isReserved}. */
+  mayHaveBoundaryBelow(path: string): boolean {
+    return (
+      !this.isUnused &&
+      (path === "/" || path.startsWith(PROC_PATH) || this.#below.has(path.slice(0, this.#maxPathLength)))
+    );
   }
 
   /** Adds or replaces the tenant of this name, or deletes it if `tenant` is undefined. */

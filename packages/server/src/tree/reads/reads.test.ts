@@ -35,6 +35,7 @@ import { IpProvider } from "../../auth/ip-provider.ts";
 import { AclTable } from "../acl/acl-table.ts";
 import { AuthRegistry } from "../acl/auth-registry.ts";
 import { DigestProvider } from "../acl/digest-provider.ts";
+import { Tenants } from "../acl/tenants.ts";
 import type { DataTree } from "../data-tree.ts";
 import { NodeFixture } from "../testing/node-fixture.ts";
 import { PrepareFixture } from "../testing/prepare-fixture.ts";
@@ -66,6 +67,7 @@ function setup(authInfo: Id[] = [{ scheme: "ip", id: "127.0.0.1" }]) {
     acls,
     watches: new WatchTable(),
     roles: null,
+    tenants: new Tenants(),
     readWork: new WorkMeter(),
     writeEphemerals: (sessionId, prefix, writer) => treeWithEphemerals().writeEphemerals(sessionId, prefix, writer),
   };

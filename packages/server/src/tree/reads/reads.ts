@@ -1,4 +1,12 @@
-import { type BorrowedReader, ProtocolError, utf8Length, utf8Read, utf8Write, type Writer } from "@vivarium/core/jute";
+import {
+  type BorrowedBytes,
+  type BorrowedReader,
+  ProtocolError,
+  utf8Length,
+  utf8Read,
+  utf8Write,
+  type Writer,
+} from "@vivarium/core/jute";
 import {
   ErrorCode,
   GetACLResponse,
@@ -10,11 +18,12 @@ import {
   WhoAmIResponse,
 } from "@vivarium/core/protocol";
 import { type AclTable, OPEN_ACL_ID } from "../acl/acl-table.ts";
-import { type AuthRegistry, maskDigests } from "../acl/auth-registry.ts";
+import { type AuthRegistry, hasPathRules, maskDigests } from "../acl/auth-registry.ts";
 import type { Roles } from "../acl/roles.ts";
+import type { Tenants } from "../acl/tenants.ts";
 import { NONE, type NodeId, type NodeStore } from "../store/node-store.ts";
 import type { Watcher } from "../watches/watch-index.ts";
-import { executeWatchRequest } from "../watches/watch-requests.ts";
+import { executeWatchRequest, type WatchCaller } from "../watches/watch-requests.ts";
 import type { WatchTable } from "../watches/watch-table.ts";
 import type { WorkMeter } from "../work-meter.ts";
 import { MultiReadLimitError, type MultiReadLimits, MultiReadMeter, NO_MULTI_READ_LIMITS } from "./multi-read-meter.ts";
@@ -27,12 +36,20 @@ export interface Caller {
   readonly watcher: Watcher;
 }
 
+/** A path of a request, which stays encoded as `bytes[start, end)`. */
+interface EncodedPath {
+  readonly bytes: BorrowedBytes;
+  readonly start: number;
+  readonly end: number;
+}
+
 /** The part of the tree that reads need. @see DataTree */
 export interface ReadableTree {
   readonly nodes: NodeStore;
   readonly watches: WatchTable;
   readonly acls: AclTable;
   readonly roles: Roles | null;
+  readonly tenants: Tenants;
   readonly readWork: WorkMeter;
   writeEphemerals(sessionId: bigint, prefix: Uint8Array, writer: Writer): number;
 }
@@ -120,15 +137,19 @@ export class Reads {
         WhoAmIResponse.write(writer, { clientInfo: this.#auth.clientInfo(caller.authInfo) });
         return ErrorCode.OK;
       default:
-        return executeWatchRequest(this.#tree, type, caller.watcher, reader, writer);
+        return executeWatchRequest(this.#tree, type, this.#watchCaller(caller), reader, writer);
     }
+  }
+
+  #watchCaller({ watcher, authInfo }: Caller): WatchCaller {
+    return { watcher, isBarred: (path) => this.#auth.isBarred(this.#tree.tenants, path, authInfo) };
   }
 
   #getData(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     this.#readPath(reader);
     const watch = reader.bool();
     const node = this.#find(reader);
-    const err = this.checkAccess(node, Perms.READ, caller);
+    const err = this.#checkAccess(node, Perms.READ, caller, reader);
     if (err !== ErrorCode.OK) return err;
     if (watch) this.#tree.watches.addData(this.#path(reader), caller.watcher);
     writeData(writer, this.#nodes, node);
@@ -142,7 +163,7 @@ export class Reads {
     const watch = reader.bool();
     if (this.#pathHasNul(reader)) return ErrorCode.BADARGUMENTS;
     const node = this.#find(reader);
-    const err = this.checkAccess(node, Perms.READ, caller);
+    const err = this.#checkAccess(node, Perms.READ, caller, reader);
     if (err === ErrorCode.NOAUTH) return err;
     if (watch) this.#tree.watches.addData(this.#path(reader), caller.watcher);
     if (err === ErrorCode.OK) writeStat(writer, this.#nodes, node);
@@ -153,7 +174,7 @@ export class Reads {
     this.#readPath(reader);
     const watch = reader.bool();
     const node = this.#find(reader);
-    const err = this.checkAccess(node, Perms.READ, caller);
+    const err = this.#checkAccess(node, Perms.READ, caller, reader);
     if (err !== ErrorCode.OK) return err;
     this.checkListable(node);
     if (watch) this.#tree.watches.addChild(this.#path(reader), caller.watcher);
@@ -173,10 +194,10 @@ export class Reads {
   #getACL(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     this.#readPath(reader);
     const node = this.#find(reader);
-    const err = this.checkAccess(node, Perms.READ | Perms.ADMIN, caller);
+    const err = this.#checkAccess(node, Perms.READ | Perms.ADMIN, caller, reader);
     if (err !== ErrorCode.OK) return err;
     const acl = this.#tree.acls.get(this.#nodes.aclId(node));
-    const maySeeAll = this.checkAccess(node, Perms.ADMIN, caller) === ErrorCode.OK;
+    const maySeeAll = this.#checkAccess(node, Perms.ADMIN, caller, reader) === ErrorCode.OK;
     GetACLResponse.fields.acl.write(writer, maySeeAll ? [...acl] : maskDigests(acl));
     writeStat(writer, this.#nodes, node);
     return ErrorCode.OK;
@@ -185,7 +206,7 @@ export class Reads {
   #getAllChildrenNumber(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     this.#readPath(reader);
     const node = this.#find(reader);
-    const err = this.checkAccess(node, Perms.READ, caller);
+    const err = this.#checkAccess(node, Perms.READ, caller, reader);
     if (err !== ErrorCode.OK) return err;
     // Apache stores the root twice, as "" and as "/". A request for "" counts "/" as a descendant.
     const otherRoot = this.#pathStart === this.#pathEnd ? 1 : 0;
@@ -227,7 +248,7 @@ export class Reads {
 
   #readOne(type: number, caller: Caller, reader: BorrowedReader, writer: Writer, meter: MultiReadMeter): void {
     const node = this.#find(reader);
-    const err = this.checkAccess(node, Perms.READ, caller);
+    const err = this.#checkAccess(node, Perms.READ, caller, reader);
     MultiHeader.write(writer, { type: err === ErrorCode.OK ? type : OpCode.error, done: false, err });
     if (err !== ErrorCode.OK) {
       writer.int(err);
@@ -261,16 +282,34 @@ export class Reads {
     return false;
   }
 
-  /** Checks that the node exists and that the caller has one of `perms`. Returns NONODE, NOAUTH or OK. */
-  checkAccess(node: NodeId, perms: number, caller: Caller): number {
+  /** Like {@link checkAccess} for the current request's path. It allocates nothing without roles and tenants. */
+  #checkAccess(node: NodeId, perms: number, caller: Caller, { bytes }: BorrowedReader): number {
+    if (!hasPathRules(this.#tree)) return this.#checkAcl(node, perms, caller);
+    return this.checkAccess(node, perms, caller, { bytes, start: this.#pathStart, end: this.#pathEnd });
+  }
+
+  /**
+   * Checks that the node exists and that the caller has one of `perms`. Returns NONODE, NOAUTH or OK.
+   * @param at the path at which the node was looked up
+   */
+  checkAccess(node: NodeId, perms: number, caller: Caller, at: EncodedPath): number {
+    const tree = this.#tree;
+    if (!hasPathRules(tree)) return this.#checkAcl(node, perms, caller);
+    const path = utf8Read(at.bytes, at.start, at.end);
+    if (node === NONE)
+      return this.#auth.isBarred(tree.tenants, path, caller.authInfo) ? ErrorCode.NOAUTH : ErrorCode.NONODE;
+    const acl = tree.acls.get(this.#nodes.aclId(node));
+    return this.#auth.permits(tree, { path, acl }, perms, caller.authInfo, tree.readWork)
+      ? ErrorCode.OK
+      : ErrorCode.NOAUTH;
+  }
+
+  #checkAcl(node: NodeId, perms: number, caller: Caller): number {
     if (node === NONE) return ErrorCode.NONODE;
-    const { acls, roles, readWork } = this.#tree;
+    const { acls, readWork } = this.#tree;
     const aclId = this.#nodes.aclId(node);
-    if (aclId === OPEN_ACL_ID && roles === null) return ErrorCode.OK;
-    if (!this.#auth.checkACL(acls.get(aclId), perms, caller.authInfo, readWork)) return ErrorCode.NOAUTH;
-    if (roles === null) return ErrorCode.OK;
-    const mayByRole = this.#auth.checkRoles(roles, this.#nodes.path(node), perms, caller.authInfo);
-    return mayByRole ? ErrorCode.OK : ErrorCode.NOAUTH;
+    if (aclId === OPEN_ACL_ID) return ErrorCode.OK;
+    return this.#auth.checkACL(acls.get(aclId), perms, caller.authInfo, readWork) ? ErrorCode.OK : ErrorCode.NOAUTH;
   }
 }
 

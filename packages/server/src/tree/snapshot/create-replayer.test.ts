@@ -9,6 +9,7 @@ import {
   READ_ACL_UNSAFE,
   ROLES_PATH,
   readTxn,
+  TENANTS_PATH,
   type Txn,
   type TxnBody,
   writeTxn,
@@ -158,6 +159,7 @@ const CASES: Record<string, [bodies: TxnBody[], fastCount: number]> = {
   "a quota on the parent": [[create("/p/a"), ...quotaOf("/p"), create("/p/b"), create("/q")], 2],
   "a quota on the new node": [[...quotaOf("/q"), create("/q")], 0],
   roles: [[create(ROLES_PATH), create("/zookeeper/other"), create("/zookeeper/other/a")], 0],
+  tenants: [[create(TENANTS_PATH), create(`${TENANTS_PATH}/a`)], 0],
   "paths that are not ASCII": [[create("/p/é"), create("/p/é/a")], 0],
   "malformed paths": [[create("/p//a"), create("/p/"), create("//a"), create("a")], 0],
 };

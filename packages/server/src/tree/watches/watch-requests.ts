@@ -24,14 +24,26 @@ interface WatchableTree {
   readonly readWork: WorkMeter;
 }
 
-/** Returns an ErrorCode; throws a ProtocolError for a record that cannot be read. */
+export interface WatchCaller {
+  readonly watcher: Watcher;
+  /** Whether tenants keep the caller out of a path. */
+  isBarred(path: string): boolean;
+}
+
+/**
+ * Returns an ErrorCode; throws a ProtocolError for a record that cannot be read.
+ *
+ * A caller that is barred from a path is not told whether it has a watch there. Whether a restored watch has fired would
+ * show that the node exists or has changed.
+ */
 export function executeWatchRequest(
   tree: WatchableTree,
   type: number,
-  watcher: Watcher,
+  caller: WatchCaller,
   reader: BorrowedReader,
   writer: Writer,
 ): number {
+  const { watcher } = caller;
   switch (type) {
     case OpCode.setWatches:
       setWatches(tree, watcher, SetWatches.read(reader));
@@ -40,16 +52,19 @@ export function executeWatchRequest(
       setWatches2(tree, watcher, SetWatches2.read(reader));
       return ErrorCode.OK;
     case OpCode.addWatch:
-      return addWatch(tree, watcher, reader, writer);
+      return addWatch(tree, caller, reader, writer);
     case OpCode.checkWatches: {
       const { path, type: watcherType } = readWatcherRequest(reader);
       if (path === null) return ErrorCode.NOWATCHER;
+      if (caller.isBarred(path)) return ErrorCode.NOAUTH;
       return tree.watches.has(path, watcher, watcherType) ? ErrorCode.OK : ErrorCode.NOWATCHER;
     }
     case OpCode.removeWatches: {
       const { path, type: watcherType } = readWatcherRequest(reader);
       if (path === null) return ErrorCode.NOWATCHER;
-      return tree.watches.remove(path, watcher, watcherType) ? ErrorCode.OK : ErrorCode.NOWATCHER;
+      return tree.watches.remove(path, watcher, watcherType) || caller.isBarred(path)
+        ? ErrorCode.OK
+        : ErrorCode.NOWATCHER;
     }
     default:
       throw new ProtocolError(`${opName(type)} is not a read`);
@@ -74,7 +89,7 @@ function setWatches2(tree: WatchableTree, watcher: Watcher, request: SetWatches2
  *
  * The request is not evidence that the client ever held these watches. A replayed event therefore carries the node's
  * current ACL, and the watcher filters it like a live event. A deleted node has no ACL, and `exists` reports its absence
- * to every client, so NodeDeleted is subject to roles only. Apache ZooKeeper 3.9.6 applies the same ACL rules.
+ * to every client, so NodeDeleted is subject only to roles and tenants. Apache ZooKeeper 3.9.6 applies the same ACL rules.
  *
  * @see DataTree.setWatches
  */
@@ -108,12 +123,13 @@ function replay(watcher: Watcher, path: string, type: EventType, aclId: number):
   watcher.process({ type, path, zxid: -1, aclId });
 }
 
-function addWatch(tree: WatchableTree, watcher: Watcher, reader: BorrowedReader, writer: Writer): number {
+function addWatch(tree: WatchableTree, caller: WatchCaller, reader: BorrowedReader, writer: Writer): number {
   const { path, mode } = AddWatchRequest.read(reader);
   if (mode !== AddWatchMode.PERSISTENT && mode !== AddWatchMode.PERSISTENT_RECURSIVE) {
     throw new ProtocolError(`invalid addWatch mode ${mode}: expected 0 (persistent) or 1 (persistent recursive)`);
   }
-  tree.watches.addPersistent(path, watcher, mode);
+  if (caller.isBarred(path)) return ErrorCode.NOAUTH;
+  tree.watches.addPersistent(path, caller.watcher, mode);
   writer.int(ErrorCode.OK);
   return ErrorCode.OK;
 }
