@@ -69,6 +69,19 @@ test("recent quantiles exclude measurements older than ten minutes or from befor
   assert.equal(median(31), 7);
 });
 
+test("recent quantiles forget a name that is no longer read", () => {
+  const [recent, sizes] = [new RecentQuantiles(), new Distribution()];
+  sizes.add(5);
+  for (const name of ["kept", "deleted"]) recent.quantiles(name, sizes, 0);
+  recent.forgetUnread();
+  recent.quantiles("kept", sizes, 0);
+  recent.forgetUnread();
+  assert.deepEqual(
+    ["kept", "deleted"].map((name) => recent.quantiles(name, sizes, 3_600_000)(0.5)),
+    [Number.NaN, 5],
+  );
+});
+
 test("a histogram has one bin per boundary and an overflow bin", () => {
   const sizes = new Distribution();
   for (const size of [0, 1, 2, 5, 6, 30, 1000]) sizes.add(size);
