@@ -12,7 +12,7 @@ import type { ScriptedServer, ServerConnection } from "./testing/scripted-server
 
 const random = new SeededRandom(5);
 const saslServerFactories = (password: string) => {
-  const accounts = new SaslAccounts([["bob", password]], random);
+  const accounts = new SaslAccounts(() => [["bob", password]], random);
   return {
     "DIGEST-MD5": () => new DigestMd5Server({ accounts, random, service: "zookeeper", host: "zk-sasl-md5" }),
     "SCRAM-SHA-256": () => new ScramServer({ accounts, random }),

@@ -17,7 +17,7 @@ test("the output is a JAAS entry with which the user can authenticate", async ()
   const text = `Server { org.apache.zookeeper.server.auth.DigestLoginModule required ${terminal.printed}; };`;
   const { clientLogin } = parseConfig({ jaas: { file: "jaas.conf", text } }).config;
   const random = new NodeRandom();
-  const server = new ScramServer({ accounts: new SaslAccounts(clientLogin?.users ?? [], random), random });
+  const server = new ScramServer({ accounts: new SaslAccounts(() => clientLogin?.users ?? [], random), random });
   const bob = { user: "bob", password: "secret", service: "zookeeper", host: "", random };
   const client = new ScramClient(bob);
   let token = client.respond(new Uint8Array(0));

@@ -39,6 +39,7 @@ export {
 export { type EvictionPolicy, FairPool, IDLE_CONNECTION_MS } from "./fair-pool.ts";
 export { maxOpenFiles } from "./file-descriptors.ts";
 export { FileMode, replaceFile } from "./file-modes.ts";
+export { FilePoller, filesVersion } from "./file-poller.ts";
 export { freeMemory } from "./free-memory.ts";
 export { type Handshake, type Handshakes, handOver, plainHandshake, plainHandshakes } from "./handshake.ts";
 export {

@@ -16,7 +16,7 @@ const text = (token: Uint8Array | null): string => Buffer.from(token ?? []).toSt
 const endpoint = { service: "zookeeper", host: "zk-sasl-md5", random };
 const storedVerifier = writeVerifier(createVerifier("hidden", random.bytes(16)));
 const accounts = new SaslAccounts(
-  [
+  () => [
     ["bob", "secret"],
     ["Jürgen", "süß"],
     ["名", '秘"密'],

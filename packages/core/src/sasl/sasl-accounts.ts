@@ -3,6 +3,9 @@ import { createVerifier, readVerifier, type ScramVerifier, saltOf } from "./scra
 
 const SALT_BYTES = 16;
 
+/** Passwords or SCRAM verifiers by user. */
+export type Secrets = Iterable<readonly [user: string, secret: string]>;
+
 export interface Account {
   /**
    * The plain password. If only a SCRAM verifier is stored, this is a random dummy value, so that DIGEST-MD5 always
@@ -21,32 +24,65 @@ export interface Account {
  * exist.
  */
 export class SaslAccounts {
-  readonly #accounts = new Map<string, Account>();
+  readonly #currentSecrets: () => Secrets;
+  #secrets: Secrets | undefined;
+  #accounts = new Map<string, Account & { readonly secret: string }>();
+  /** The secrets that have no account yet. */
+  #pending = new Map<string, string>();
   readonly #dummyPassword: string;
-  readonly #dummySaltKey: Uint8Array;
+  readonly #saltKey: Uint8Array;
   readonly #dummyVerifier: ScramVerifier;
 
-  /** @param secrets the password or verifier of each user. Hashing a password takes about a millisecond. */
-  constructor(secrets: Iterable<readonly [user: string, secret: string]>, random: Pick<Random, "bytes">) {
+  /** @param currentSecrets returns the password or verifier of each user, in a new object after each change */
+  constructor(currentSecrets: () => Secrets, random: Pick<Random, "bytes">) {
+    this.#currentSecrets = currentSecrets;
     this.#dummyPassword = Buffer.from(random.bytes(18)).toString("base64");
-    this.#dummySaltKey = random.bytes(32);
+    this.#saltKey = random.bytes(32);
     this.#dummyVerifier = createVerifier(this.#dummyPassword, random.bytes(SALT_BYTES));
-    for (const [user, secret] of secrets) {
-      const verifier = readVerifier(secret);
-      this.#accounts.set(user, {
-        password: verifier === undefined ? secret : this.#dummyPassword,
-        scram: verifier ?? createVerifier(secret, random.bytes(SALT_BYTES)),
-      });
-    }
+    this.#refresh();
+    for (const [user, secret] of this.#pending) this.#create(user, secret);
   }
 
   /**
    * Returns a user's account. An unknown user gets the same dummy account on each attempt, and no password matches it.
    */
   of(user: string): Account {
+    this.#refresh();
+    // Hashing a password takes about a millisecond. After a change, each attempt hashes one, whether or not its user
+    // exists, so that the server does not pause and the time reveals nothing.
+    const secret = this.#pending.get(user);
+    const next = secret === undefined ? this.#pending.entries().next().value : ([user, secret] as const);
+    if (next !== undefined) this.#create(next[0], next[1]);
     const account = this.#accounts.get(user);
     if (account !== undefined) return account;
-    const salt = saltOf(this.#dummySaltKey, user);
+    const salt = saltOf(this.#saltKey, user);
     return { password: this.#dummyPassword, scram: { ...this.#dummyVerifier, salt } };
+  }
+
+  /** Drops the accounts whose secret has changed or was removed. */
+  #refresh(): void {
+    const secrets = this.#currentSecrets();
+    if (secrets === this.#secrets) return;
+    const previous = this.#accounts;
+    this.#secrets = secrets;
+    this.#accounts = new Map();
+    this.#pending = new Map();
+    for (const [user, secret] of new Map(secrets)) {
+      const account = previous.get(user);
+      if (account?.secret === secret) this.#accounts.set(user, account);
+      else if (readVerifier(secret) === undefined) this.#pending.set(user, secret);
+      else this.#create(user, secret);
+    }
+  }
+
+  #create(user: string, secret: string): void {
+    const verifier = readVerifier(secret);
+    this.#pending.delete(user);
+    this.#accounts.set(user, {
+      secret,
+      password: verifier === undefined ? secret : this.#dummyPassword,
+      // This is also the salt of an unknown user, so adding or removing a user does not show.
+      scram: verifier ?? createVerifier(secret, saltOf(this.#saltKey, user)),
+    });
   }
 }

@@ -13,7 +13,7 @@ import { hmac, ITERATIONS, MAX_ITERATIONS, saltPassword, sha256 } from "./scram-
 
 const random = new SeededRandom(7);
 const endpoint = { service: "zookeeper", host: "zk-sasl-md5", random };
-const accounts = new SaslAccounts([["bob", "secret"]], random);
+const accounts = new SaslAccounts(() => [["bob", "secret"]], random);
 const text = (token: Uint8Array | null): string => Buffer.from(token ?? []).toString();
 
 interface ScramFields {

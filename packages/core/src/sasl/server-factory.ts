@@ -2,21 +2,25 @@ import type { Random } from "../runtime/index.ts";
 import { DigestMd5Server } from "./digest-md5.ts";
 import type { SaslServer } from "./exchange.ts";
 import { Kerberos, type KerberosLogin } from "./gssapi/kerberos.ts";
-import { SaslAccounts } from "./sasl-accounts.ts";
+import { SaslAccounts, type Secrets } from "./sasl-accounts.ts";
 import { isScram, ScramServer } from "./scram.ts";
 
-export interface SaslServerFactoryOptions {
-  /** Passwords or SCRAM verifiers by user. */
-  readonly users: Iterable<readonly [user: string, secret: string]>;
+/** The credentials that a server accepts. */
+interface AcceptedCredentials {
+  /** Read for each login, so a getter can supply reloaded passwords. */
+  readonly users: Secrets;
   /** This server's Kerberos identity. If undefined, only passwords are accepted. */
   readonly kerberos: KerberosLogin | undefined;
+}
+
+export interface SaslServerFactoryOptions {
   /** The SASL service name. It and `host` have fixed values that Apache's servers and clients expect. */
   readonly service: string;
   readonly host: string;
   readonly random: Pick<Random, "bytes">;
 }
 
-interface Mechanisms extends Omit<SaslServerFactoryOptions, "kerberos"> {
+interface Mechanisms extends SaslServerFactoryOptions {
   readonly accounts: SaslAccounts;
   readonly kerberos: (() => SaslServer) | undefined;
 }
@@ -45,12 +49,13 @@ export class SaslServerFactory {
    * @throws KerberosMissingError if Kerberos is not installed
    * @throws SaslError if the keytab has no key for the principal
    */
-  static async open(options: SaslServerFactoryOptions): Promise<SaslServerFactory> {
-    const accounts = new SaslAccounts(options.users, options.random);
-    if (options.kerberos === undefined) return new SaslServerFactory({ ...options, accounts, kerberos: undefined }, "");
+  static async open(accepted: AcceptedCredentials, options: SaslServerFactoryOptions): Promise<SaslServerFactory> {
+    const accounts = new SaslAccounts(() => accepted.users, options.random);
+    if (accepted.kerberos === undefined)
+      return new SaslServerFactory({ ...options, accounts, kerberos: undefined }, "");
     const kerberos = await Kerberos.load();
     return new SaslServerFactory(
-      { ...options, accounts, kerberos: kerberos.acceptor(options.kerberos) },
+      { ...options, accounts, kerberos: kerberos.acceptor(accepted.kerberos) },
       kerberos.defaultRealm,
     );
   }

@@ -36,7 +36,7 @@ export class SaslLogins {
 
   /** @throws KerberosMissingError, SaslError */
   static async open(login: SaslLogin, { config, random }: { config: ServerConfig; random: Random }) {
-    return new SaslLogins(await SaslServerFactory.open({ ...login, random, service: SERVICE, host: HOST }), config);
+    return new SaslLogins(await SaslServerFactory.open(login, { random, service: SERVICE, host: HOST }), config);
   }
 
   /** Continues the connection's exchange, or starts one. @throws SaslError if authentication fails */

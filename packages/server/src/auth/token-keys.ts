@@ -1,5 +1,6 @@
-import { readFile, stat } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { decodeText, errorMessage } from "@vivarium/core/base";
+import { filesVersion } from "@vivarium/core/runtime";
 import { createLocalJWKSet, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";
 
 export interface TokenKeysOptions {
@@ -26,7 +27,7 @@ export class TokenKeys {
 
   /** @throws Error if the file is unreadable or invalid */
   static async open(options: TokenKeysOptions): Promise<TokenKeys> {
-    const fileVersion = await fileVersionOf(options.file);
+    const fileVersion = await filesVersion([options.file]);
     return new TokenKeys(options, await readKeys(options.file), fileVersion);
   }
 
@@ -38,7 +39,7 @@ export class TokenKeys {
 
   async #reloadIfChanged(): Promise<void> {
     const { file, warn } = this.#options;
-    const fileVersion = await fileVersionOf(file);
+    const fileVersion = await filesVersion([file]);
     if (fileVersion === this.#fileVersion) return;
     this.#fileVersion = fileVersion;
     try {
@@ -60,10 +61,4 @@ async function readKeys(file: string): Promise<JWTVerifyGetKey> {
     // A SyntaxError quotes its input, and a file configured by mistake may contain a secret.
     throw error instanceof SyntaxError ? new Error("it is not JSON") : error;
   }
-}
-
-/** Returns a string that changes whenever the file does. */
-async function fileVersionOf(file: string): Promise<string> {
-  const info = await stat(file).catch(() => null);
-  return info === null ? "missing" : `${info.ino} ${info.mtimeMs} ${info.size}`;
 }

@@ -103,6 +103,9 @@ const FEATURES: readonly Feature[] = [
   feature(/^otlp\./, "http://127.0.0.1:4318", "otlp.endpoint"),
 ];
 
+/** These TLS settings also apply to the JAAS file. */
+const RELOAD_SETTINGS = ["client.certReload", "sslQuorumReloadCertFiles"];
+
 /** Reports once per feature that has settings while its switch is missing: as an error if it is a protection. */
 export function checkDisabledFeatures(
   input: ConfigInput,
@@ -110,10 +113,13 @@ export function checkDisabledFeatures(
 ): void {
   const { given, errors, warnings } = input;
   const isOn = (name: string) => given.get(name)?.value.toLowerCase() === "true";
+  const reloadsPasswords = (name: string) => input.jaas !== undefined && RELOAD_SETTINGS.includes(name);
   for (const candidate of FEATURES) {
     const { settings, switches, example, protection, isForQuorum = false } = candidate;
     const [usual] = switches;
-    const affected = [...given].filter(([name, { value }]) => settings.test(name) && requestsChange(name, value));
+    const affected = [...given].filter(
+      ([name, { value }]) => settings.test(name) && requestsChange(name, value) && !reloadsPasswords(name),
+    );
     const [first, ...others] = affected.map(([, value]) => value);
     if (first === undefined || given.has(usual)) continue;
     const likewise = others.length === 0 ? "" : `, and neither does ${others.map(({ key }) => key).join(" or ")}`;

@@ -27,6 +27,7 @@ export {
   withoutEntries,
 } from "./properties.ts";
 export type { RateRule } from "./rate-rules.ts";
+export type { JaasFile, Logins } from "./reload-jaas.ts";
 export { hasClientTls } from "./resolve-client-ports.ts";
 export { isOnlyVoter, TRUNCATED_DYNAMIC_FILE } from "./resolve-membership.ts";
 export { jaasPath, type KerberosLogin, type QuorumLogin, type SaslLogin } from "./resolve-sasl.ts";

@@ -10,6 +10,7 @@ import { checkDisabledFeatures, isAdminEnabled } from "./feature-switches.ts";
 import { allowedWords, fourLetterWords } from "./four-letter-words.ts";
 import { checkMetricsPorts, metricsPortsOf, metricsTlsOf } from "./metrics-ports.ts";
 import { readRateRules } from "./rate-rules.ts";
+import { reloadableJaas } from "./reload-jaas.ts";
 import { resolveClientPorts } from "./resolve-client-ports.ts";
 import {
   checkMembership,
@@ -69,6 +70,7 @@ export function resolveConfig(written: ConfigInput): ServerConfig {
     authProviders: readAuthProviders(input),
     clientLogin,
     quorumLogin: resolveQuorumLogin(sections, input),
+    jaas: reloadableJaas(input),
     hasSaslScheme,
     hasKeyScheme: namesProvider(input, "Key"),
     hasEnsembleScheme: values.ensembleNames !== undefined || namesProvider(input, "Ensemble"),

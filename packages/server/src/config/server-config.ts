@@ -1,6 +1,7 @@
 import type { Member, VersionedMembership } from "@vivarium/core/protocol";
 import type { MetricsPorts } from "./metrics-ports.ts";
 import type { RateRule } from "./rate-rules.ts";
+import type { JaasFile } from "./reload-jaas.ts";
 import type { QuorumLogin, SaslLogin } from "./resolve-sasl.ts";
 import type { ParsedValues } from "./settings.ts";
 import type { TlsSettings } from "./tls-settings.ts";
@@ -47,6 +48,8 @@ export interface ServerConfig extends Omit<ParsedValues, ResolvedField> {
   readonly clientLogin: SaslLogin | undefined;
   /** The SASL configuration between servers. Undefined if it is disabled. */
   readonly quorumLogin: QuorumLogin | undefined;
+  /** The source of both. Undefined if there is no JAAS file, or no setting reloads it. */
+  readonly jaas: JaasFile | undefined;
   /** Whether ACLs may use the `sasl` scheme. */
   readonly hasSaslScheme: boolean;
   /** Whether the `ensemble` scheme is enabled, with which a client names the ensemble it expects. */

@@ -37,13 +37,13 @@ export const tlsPortSettings = {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Reloads the client TLS files (ssl.*) when they change. Existing connections stay open, and new connections use the new certificates.",
+    doc: "Reloads the client TLS files (ssl.*) and the passwords of the JAAS section Server when they change. Existing connections stay open, and new connections use the new files.",
   }),
   sslQuorumReloadCertFiles: withDefault("sslQuorumReloadCertFiles", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
-    doc: "Reloads the quorum TLS files (ssl.quorum.*) when they change.",
+    doc: "Reloads the quorum TLS files (ssl.quorum.*) and the passwords of the quorum's JAAS sections when they change.",
   }),
   allowUnlistedServers: withDefault("ssl.quorum.allowUnlistedServers", {
     form: "property",

@@ -88,7 +88,7 @@ export class PeerLogin implements Handshake {
    */
   async open(): Promise<void> {
     const { accepts, dials, random, logsIn, clock, log, peerHosts } = this.#options;
-    this.#acceptor = await SaslServerFactory.open({ ...accepts, random, service: SERVICE, host: HOST });
+    this.#acceptor = await SaslServerFactory.open(accepts, { random, service: SERVICE, host: HOST });
     const login = dials.kerberos;
     if (login === undefined) return;
     const kerberos = await Kerberos.load();

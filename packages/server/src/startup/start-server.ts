@@ -15,6 +15,7 @@ import {
   watchForPauses,
 } from "../service/index.ts";
 import type { Traffic } from "../traffic/index.ts";
+import { ReloadingLogins } from "./reloading-logins.ts";
 import { requireRuntimeSupport } from "./runtime-support.ts";
 
 /** Options for {@link startServer}. */
@@ -75,8 +76,9 @@ async function startIn(
   const traffic = needsTrafficMonitoring
     ? new (await import("../traffic/index.ts")).Traffic({ ...baseEnvironment, config, logger })
     : undefined;
+  const logins = ReloadingLogins.of(config);
   const options = {
-    config,
+    config: logins?.config ?? config,
     logger,
     environment: traffic?.installIn(baseEnvironment) ?? baseEnvironment,
     answerFourLetterWord,
@@ -87,6 +89,8 @@ async function startIn(
   if (traffic !== undefined) void server.stopped.catch(() => {}).then(() => traffic.close());
   await onCreated?.(server, traffic);
   await startOrCleanUp(server);
+  const poller = logins?.watch(baseEnvironment.clock, logger);
+  if (poller !== undefined) void server.stopped.catch(() => {}).then(() => poller.close());
   if (config.pauseMonitor) {
     const stop = watchForPauses({ config, logger, clock: options.environment.clock, stats: server.status().stats });
     server.stopped.then(stop, stop);

@@ -1,13 +1,12 @@
 /** TLS for the command-line clients, from the `zookeeper.ssl.*` properties of Apache's Java client. */
 import type { TLSSocket } from "node:tls";
-import { javaScriptRuntime, NodeClock, type TlsOptions } from "@vivarium/core/runtime";
+import { filesVersion, javaScriptRuntime, NodeClock, type TlsOptions } from "@vivarium/core/runtime";
 import { ConfigError, type TlsSettings } from "../config/index.ts";
 import { chainOf, serverCertificateProblem } from "./client-certificate.ts";
 import { HostCheck } from "./host-check.ts";
 import { systemResolver } from "./host-resolver.ts";
-import { filesVersionOf } from "./reloading-context.ts";
 import { RevocationChecker } from "./revocation-checker.ts";
-import { loadClientContext } from "./tls-context.ts";
+import { filesOf, loadClientContext } from "./tls-context.ts";
 
 export interface ClientTlsOptions {
   readonly settings: TlsSettings;
@@ -32,7 +31,7 @@ export async function openClientTls(options: ClientTlsOptions): Promise<TlsOptio
   }
   const { settings, matchesByAddress, otherNames = [], onWarning } = options;
   const files = { settings, prefix: "zookeeper.ssl.", file: undefined };
-  let version = await filesVersionOf(files);
+  let version = await filesVersion(filesOf(files));
   let current = await loadClientContext(files);
   if (current.skippedCiphers.length > 0) {
     onWarning(
@@ -61,7 +60,7 @@ export async function openClientTls(options: ClientTlsOptions): Promise<TlsOptio
 
   return {
     async configure(host) {
-      const latest = await filesVersionOf(files);
+      const latest = await filesVersion(filesOf(files));
       if (latest !== version) [current, version] = [await loadClientContext(files), latest];
       return {
         secureContext: current.context,

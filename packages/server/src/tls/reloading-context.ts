@@ -1,6 +1,5 @@
-import { stat } from "node:fs/promises";
 import { errorMessage } from "@vivarium/core/base";
-import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
+import { type Clock, FilePoller, filesVersion, type Logger } from "@vivarium/core/runtime";
 import type { Role } from "./certificate-checks.ts";
 import { CERTIFICATE_USES, type CertificateUse, missingUsages } from "./certificate-usage.ts";
 import { MemberStatuses } from "./member-statuses.ts";
@@ -8,12 +7,6 @@ import { refusedChains } from "./refused-chains.ts";
 import { RevocationChecker } from "./revocation-checker.ts";
 import { keyStoreSetting } from "./stores.ts";
 import { filesOf, loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
-
-/**
- * The interval at which the files are checked for changes. They are polled because change notifications miss the
- * symlink swaps with which Kubernetes updates secrets.
- */
-const POLL_INTERVAL_MS = 2000;
 
 export interface ReloadingContextOptions {
   readonly files: TlsFiles;
@@ -40,15 +33,12 @@ export class ReloadingContext {
   readonly revocations: Readonly<Record<Role, RevocationChecker>> | null;
   readonly #options: ReloadingContextOptions;
   readonly #members: MemberStatuses | undefined;
-  #filesVersion: string;
+  readonly #poller: FilePoller | undefined;
   #missingUses: readonly CertificateUse[] = [];
-  #timer: Timer | null = null;
-  #isClosed = false;
 
-  private constructor(options: ReloadingContextOptions, current: TlsContext, filesVersion: string) {
+  private constructor(options: ReloadingContextOptions, current: TlsContext, version: string) {
     this.#options = options;
     this.#current = current;
-    this.#filesVersion = filesVersion;
     const { settings } = options.files;
     this.#members = settings.ocsp && options.isForMembers ? new MemberStatuses(options) : undefined;
     const checkerFor = (role: Role) =>
@@ -59,13 +49,14 @@ export class ReloadingContext {
         members: this.#members,
       });
     this.revocations = settings.ocsp ? { client: checkerFor("client"), server: checkerFor("server") } : null;
-    if (options.reload) this.#schedulePoll();
+    const poll = { paths: filesOf(options.files), version, clock: options.clock, onChange: () => this.#reload() };
+    this.#poller = options.reload ? new FilePoller(poll) : undefined;
   }
 
   /** @throws ConfigError */
   static async open(options: ReloadingContextOptions): Promise<ReloadingContext> {
-    const filesVersion = await filesVersionOf(options.files);
-    const opened = new ReloadingContext(options, await loadContext(options.files), filesVersion);
+    const version = await filesVersion(filesOf(options.files));
+    const opened = new ReloadingContext(options, await loadContext(options.files), version);
     opened.#logCertificate("TLS certificate");
     return opened;
   }
@@ -89,8 +80,7 @@ export class ReloadingContext {
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#timer?.cancel();
+    this.#poller?.close();
     this.#members?.close();
   }
 
@@ -109,27 +99,15 @@ export class ReloadingContext {
     }
   }
 
-  #schedulePoll(): void {
-    if (this.#isClosed) return;
-    this.#timer = this.#options.clock.setTimer(POLL_INTERVAL_MS, () => void this.#reloadIfChanged(), {
-      background: true,
-    });
-  }
-
-  async #reloadIfChanged(): Promise<void> {
+  async #reload(): Promise<void> {
     const { files, logger } = this.#options;
-    const filesVersion = await filesVersionOf(files);
-    if (filesVersion !== this.#filesVersion) {
-      this.#filesVersion = filesVersion;
-      try {
-        this.#current = await loadContext(files);
-        this.#logCertificate("TLS certificates were reloaded; existing connections keep the previous ones");
-      } catch (error) {
-        const problem = errorMessage(error);
-        logger.warn("TLS files changed but cannot be used; keeping the previous ones", { problem });
-      }
+    try {
+      this.#current = await loadContext(files);
+      this.#logCertificate("TLS certificates were reloaded; existing connections keep the previous ones");
+    } catch (error) {
+      const problem = errorMessage(error);
+      logger.warn("TLS files changed but cannot be used; keeping the previous ones", { problem });
     }
-    this.#schedulePoll();
   }
 
   #logCertificate(message: string): void {
@@ -163,13 +141,4 @@ export class ReloadingContext {
       logger.warn("this server's TLS certificate lacks a required usage: install one that allows it", fields);
     }
   }
-}
-
-/** Returns a string that changes whenever one of the files does. */
-export async function filesVersionOf(files: TlsFiles): Promise<string> {
-  const versions = filesOf(files).map(async (path) => {
-    const info = await stat(path).catch(() => null);
-    return info === null ? "missing" : `${info.ino} ${info.mtimeMs} ${info.size}`;
-  });
-  return (await Promise.all(versions)).join();
 }
