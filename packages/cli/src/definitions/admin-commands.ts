@@ -239,6 +239,21 @@ function defineDiagnosticCommands(root: LazyCommand): void {
       page: "operations/monitoring",
     })
     .handler(async () => (await import("../commands/top-command.ts")).topCommand);
+  root
+    .command("close-session")
+    .summary("Close a client's session and release its locks")
+    .description(
+      "Close a session, whichever server it is connected to. Its ephemeral nodes are deleted, and the client sees its session expire.",
+    )
+    .argument("<url>", "URL of the admin server of any Vivarium member (requires admin.enableServer=true)")
+    .argument("<session>", "Session ID, such as the ephemeralOwner that the shell's stat prints")
+    .addOptions(authFileOption("the superuser"), ...adminIdentityOptions())
+    .epilog({
+      examples: ["vivarium close-session http://zk1:8080 0x1000a3c5f2b0000 --auth-file super.txt"],
+      exitCodes: "0 success, 1 no such session or request failed, 2 invalid arguments",
+      page: "operations/monitoring",
+    })
+    .handler(async () => (await import("../commands/close-session-command.ts")).closeSessionCommand);
 }
 
 function parseSeconds(text: string): number {

@@ -11,7 +11,7 @@ import {
   sequenceOption,
 } from "./shared-options.ts";
 
-const POINT = "a zxid such as 0x1a0000002f, or a time such as 2026-12-19T03:00Z";
+const POINT = "a zxid such as 0x1a0000002f, a time such as 2026-12-19T03:00Z, or an age such as 1h";
 const FOLDER = "Backup folder, or s3://BUCKET/PREFIX";
 const DEFAULT_EXIT_CODES = "0 success, 1 damaged or unreadable files, 2 invalid arguments";
 const VERIFY_EXIT_CODES = "0 healthy, 1 damaged, 2 invalid arguments, 5 could not check";
@@ -193,7 +193,7 @@ const filterOptions = () => [
   new Option("--session <id>", "Include only this session, such as 0x1000001c6e30001"),
   new Option("--op <name>", "Include only this operation, such as create, setData, delete or multi"),
   new Option("--from <point>", `Start at ${POINT}`),
-  new Option("--to <point>", "Stop at this zxid or time"),
+  new Option("--to <point>", "Stop at this zxid, time or age"),
   jsonLinesOption(),
 ];
 

@@ -14,7 +14,7 @@ export { changeFields, changeText, historyOf, type NodeChange } from "./logs/nod
 export { endText, isDamaged, type LogRecord, readLogFile, recordOf } from "./logs/read-log.ts";
 export { type HistoryReader, readableChange } from "./logs/readable-change.ts";
 export { type RewriteResult, rewriteLog } from "./logs/rewrite-log.ts";
-export { isBelow, isSelected, type Selection } from "./logs/selection.ts";
+export { isBelow, type Selection, selectedPart } from "./logs/selection.ts";
 export { timeText, txnFields, txnText } from "./logs/txn-text.ts";
 export { type LogFindings, type LogReport, verifyLogs, verifyWithoutLogs } from "./logs/verify-log.ts";
 export { compareSnapshots, type Difference } from "./snapshots/compare.ts";

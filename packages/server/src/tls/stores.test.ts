@@ -8,20 +8,26 @@ import type { AddressInfo, Socket } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect } from "node:tls";
-import { type Connection, NodeClock, NodeNetwork, NodeTlsNetwork, silentLogger } from "@vivarium/core/runtime";
+import {
+  type Connection,
+  filesVersion,
+  NodeClock,
+  NodeNetwork,
+  NodeTlsNetwork,
+  silentLogger,
+} from "@vivarium/core/runtime";
 import { createTempDirectory } from "@vivarium/test-support";
 import { parseClientConfig } from "../config/index.ts";
 import { openClientTls } from "./client-tls.ts";
 import { Https } from "./https.ts";
 import { checkMemberCertificates } from "./member-certificates.ts";
 import { openHandshakes } from "./open-handshakes.ts";
-import { filesVersionOf } from "./reloading-context.ts";
 import { checkStrictness } from "./strictness.ts";
 import { extendedKeyUsage, type IssuedCertificate, type IssueOptions, issue, pemOf } from "./testing/certificates.ts";
 import { OcspResponder, responseFor } from "./testing/ocsp-responder.ts";
 import { configOf, echoFrom, ensembleSettings, SecurePort, type Settings } from "./testing/secure-port.ts";
 import { testdata } from "./testing/testdata.ts";
-import { loadContext } from "./tls-context.ts";
+import { loadContext, filesOf as pathsOf } from "./tls-context.ts";
 
 const directory = createTempDirectory();
 
@@ -206,9 +212,9 @@ for (const [store, file, shared] of [
 
     const changing = fileWith("");
     const files = filesOf({ [`${store}.location`]: changing });
-    const before = await filesVersionOf(files);
+    const before = await filesVersion(pathsOf(files));
     writeFileSync(changing, "changed");
-    assert.notEqual(await filesVersionOf(files), before);
+    assert.notEqual(await filesVersion(pathsOf(files)), before);
   });
 }
 

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { cp, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { connect, fourLetterWord } from "@vivarium/client";
+import { CreateMode, connect, fourLetterWord } from "@vivarium/client";
 import { parseServerLine } from "@vivarium/core/protocol";
 import { NodeClock, silentLogger } from "@vivarium/core/runtime";
 import { openGateway } from "@vivarium/gateway";
@@ -122,6 +122,17 @@ test("operator commands on a TLS-only ensemble with required SASL", options, asy
     ["migrate with another CA", 2, /--ca/, "migrate", file(2), "--back", "--check", "--tls"],
   ];
   for (const [title, ...expected] of cases) await t.test(title, () => expect(...expected));
+
+  await t.test("close-session", async () => {
+    await using holder = await connect(hosts(2), client);
+    await holder.create("/lock", "", { mode: CreateMode.EPHEMERAL });
+    const args = [admin, `0x${holder.session.id.toString(16)}`, ...tls];
+    await expect(1, /refused the request/, "close-session", ...args);
+    await expect(0, /^Closed session/, "close-session", ...args, ...superuser);
+    await expect(1, /does not exist/, "close-session", ...args, ...superuser);
+    await using other = await connect(hosts(1), client);
+    assert.ok(!(await other.exists("/lock")));
+  });
 
   for (const [title, args, expected] of [
     ["one address", one, []],

@@ -32,6 +32,7 @@ import type { Terminal } from "../../terminal.ts";
 import { readAdminIdentity } from "../client-options.ts";
 import { statusTlsFor, TLS_ADVICE } from "../server/secure-access.ts";
 import { describeFailure } from "../server/start-failure.ts";
+import { readDurationMs } from "../times.ts";
 import { type BackupSource, isAdminSource, readSource } from "./backup-source.ts";
 import { isUrl, openFolder, readKey } from "./locations.ts";
 import { verifyBackups } from "./verify-backups.ts";
@@ -96,7 +97,7 @@ async function readPlan(line: CommandLine): Promise<Plan> {
   if (action === "verify" || action === "list" || action === "purge") {
     const common = { folder: operand, keyFile };
     if (action === "list") return { action, ...common };
-    if (action === "verify") return { action, maxAgeMs: readAgeMs(line, "max-age"), ...common };
+    if (action === "verify") return { action, maxAgeMs: readDurationMs(line, "max-age"), ...common };
     if (retention === undefined) throw new UsageError("purge requires --keep N or --keep Nd.");
     return { action, retention, ...common };
   }
@@ -114,7 +115,7 @@ async function readPlan(line: CommandLine): Promise<Plan> {
     from: operand,
     to,
     isFull: line.has("full"),
-    fullEveryMs: readAgeMs(line, "full-every"),
+    fullEveryMs: readDurationMs(line, "full-every"),
     isVerified: line.has("verify"),
     retention,
     admin: { ...identity, timeoutMs: line.number("timeout") },
@@ -128,18 +129,6 @@ function readRetention(text: string | undefined): Retention | undefined {
   const parsed = retention.parse(text);
   if ("problem" in parsed) throw new UsageError(`--keep ${text}: expected ${parsed.problem}.`);
   return parsed.value;
-}
-
-const MS_BY_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
-function readAgeMs(line: CommandLine, option: string): number | undefined {
-  const text = line.value(option);
-  if (text === undefined) return undefined;
-  const [, number, unit = ""] = /^(\d+(?:\.\d+)?)([a-z]+)$/.exec(text) ?? [];
-  const unitMs = MS_BY_UNIT[unit];
-  if (typeof unitMs !== "number")
-    throw new UsageError(`--${option} ${text}: expected a number and a unit, such as 90s, 15m, 6h or 2d.`);
-  return Number(number) * unitMs;
 }
 
 async function takeToFolder(plan: TakeBackupPlan, folder: BackupFolder, progress: ProgressLine): Promise<ExitCode> {

@@ -22,6 +22,7 @@ import type { Terminal } from "../../terminal.ts";
 import { applyArguments, readIdentityWithDigest, rejectChroot } from "../client-options.ts";
 import { reportDeletes } from "../files/partial-restore.ts";
 import { describeNewHistory, readNewHistorySettings } from "../new-history-options.ts";
+import { readPoint } from "../times.ts";
 import { reportError } from "./backup-command.ts";
 import { type DataLocation, isUrl, openFolder, readDataLocation, readKey } from "./locations.ts";
 
@@ -224,8 +225,6 @@ async function readTarget(line: CommandLine): Promise<string | SubtreeTarget> {
 
 function readRestorePoint(text: string | undefined): RestorePoint | undefined {
   if (text === undefined) return undefined;
-  if (/^0x[0-9a-fA-F]+$/.test(text) && Number.isSafeInteger(Number(text))) return { zxid: Number(text) };
-  const timeMs = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
-  if (!Number.isNaN(timeMs)) return { timeMs };
-  throw new UsageError(`--at ${text}: expected a time such as 2026-12-19T02:00Z, or a zxid such as 0x100000abc.`);
+  const point = readPoint(text);
+  return "zxid" in point ? point : { timeMs: point.wallMs };
 }

@@ -6,13 +6,13 @@ import {
   endText,
   followLog,
   isDamaged,
-  isSelected,
   LineBuffer,
   LogWalk,
   logFilesAt,
   readLogFile,
   recordOf,
   type Selection,
+  selectedPart,
   txnFields,
   txnText,
   versionDirectory,
@@ -124,8 +124,9 @@ function createFormatter(selection: Selection, asJson: boolean): Parameters<type
         ? jsonLine({ zxid: zxidText(zxid), offset, problem })
         : `zxid ${zxidText(zxid)} at byte ${offset}: ${problem}\n`;
     }
-    if (!isUnfiltered && !isSelected(txn, selection)) return undefined;
-    return asJson ? jsonLine(txnFields(txn)) : `${txnText(txn)}\n`;
+    const part = isUnfiltered ? txn : selectedPart(txn, selection);
+    if (part === undefined) return undefined;
+    return asJson ? jsonLine(txnFields(part)) : `${txnText(part)}\n`;
   };
 }
 

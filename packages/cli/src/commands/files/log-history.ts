@@ -20,10 +20,11 @@ import { type CommandLine, type Invocation, UsageError } from "../../command-lin
 import { ExitCode } from "../../exit-code.ts";
 import type { RestoreSource } from "../../shell/index.ts";
 import { applyArguments, readIdentityWithDigest, rejectChroot } from "../client-options.ts";
+import { readPoint } from "../times.ts";
 import { differenceFields, differencesBetween, differenceText } from "./differences.ts";
 import { jsonLine, streamOutput } from "./output.ts";
 import { reportDeletes } from "./partial-restore.ts";
-import { readPath, readPoint } from "./transaction-filters.ts";
+import { readPath } from "./transaction-filters.ts";
 
 export async function showHistory({ line, terminal }: Invocation): Promise<ExitCode> {
   const { path, files } = await readPathAndFiles(line);

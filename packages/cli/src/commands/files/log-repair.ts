@@ -23,8 +23,8 @@ import {
 } from "@vivarium/server/internal/storage";
 import { type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
+import { readPoint } from "../times.ts";
 import { dataFiles } from "./log-history.ts";
-import { readPoint } from "./transaction-filters.ts";
 
 export async function chopLog({ line, terminal }: Invocation): Promise<ExitCode> {
   const [from = "", zxid = ""] = line.operands;

@@ -14,7 +14,7 @@ const txnlog = command({
   flags: { path: valueFlag("p", absolutePath, "Show only transactions for this subtree") },
   example: "txnlog data/version-2/log.100000001 -p /app",
   async *run({ file, path }, shell) {
-    const { endText, isDamaged, isSelected, readLogFile, recordOf, txnFields, txnText } = await import(
+    const { endText, isDamaged, readLogFile, recordOf, selectedPart, txnFields, txnText } = await import(
       "@vivarium/server/internal/data-files"
     );
     const reading = readLogFile({
@@ -24,7 +24,8 @@ const txnlog = command({
       keep(entry, zxid, offset) {
         const { txn, problem } = recordOf(entry, zxid, offset);
         if (txn === undefined) return notice(`The record at byte ${offset}: ${problem}`);
-        return isSelected(txn, { path }) ? value(txnFields(txn), txnText(txn)) : undefined;
+        const part = selectedPart(txn, { path });
+        return part && value(txnFields(part), txnText(part));
       },
     });
     let next = await reading.next().catch(rethrowAsUsageError);

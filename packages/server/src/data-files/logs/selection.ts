@@ -20,16 +20,18 @@ export interface Selection {
   readonly pattern?: RegExp | undefined;
 }
 
-export function isSelected(txn: Txn, selection: Selection): boolean {
-  const { header, body } = txn;
+/** Returns undefined if a transaction does not match. With `path`, the result has only the operations on that subtree. */
+export function selectedPart(txn: Txn, selection: Selection): Txn | undefined {
+  const { header } = txn;
   const { path, session, op, pattern, fromZxid = 0, toZxid = Number.POSITIVE_INFINITY } = selection;
   const { fromMs = Number.NEGATIVE_INFINITY, toMs = Number.POSITIVE_INFINITY } = selection;
-  if (header.zxid < fromZxid || header.zxid > toZxid || header.time < fromMs || header.time > toMs) return false;
-  if (session !== undefined && BigInt.asUintN(64, header.clientId) !== session) return false;
-  if (op !== undefined && !hasOp(txn, op)) return false;
-  if (path !== undefined && !partsOf(body).some((part) => pathsOf(part).some((txnPath) => isBelow(txnPath, path))))
-    return false;
-  return pattern === undefined || pattern.test(txnText(txn));
+  if (header.zxid < fromZxid || header.zxid > toZxid || header.time < fromMs || header.time > toMs) return undefined;
+  if (session !== undefined && BigInt.asUintN(64, header.clientId) !== session) return undefined;
+  const body = path === undefined ? txn.body : partBelow(txn.body, path);
+  if (body === undefined) return undefined;
+  const part = body === txn.body ? txn : { ...txn, body };
+  if (op !== undefined && !hasOp(part, op)) return undefined;
+  return pattern === undefined || pattern.test(txnText(part)) ? part : undefined;
 }
 
 function hasOp(txn: Txn, op: string): boolean {
@@ -42,9 +44,17 @@ function hasOp(txn: Txn, op: string): boolean {
 /** Returns the transaction and, for a multi, its operations. */
 const partsOf = (body: TxnBody): readonly TxnBody[] => ("txns" in body ? [body, ...body.txns] : [body]);
 
-function pathsOf(body: TxnBody): readonly string[] {
-  if ("paths2Delete" in body) return [...body.paths2Delete];
-  return "path" in body ? [body.path] : [];
+function partBelow(body: TxnBody, top: string): TxnBody | undefined {
+  if ("txns" in body) {
+    // Without its errors, a failed multi would look successful.
+    const txns = body.txns.filter((part) => "err" in part || partBelow(part, top) !== undefined);
+    return txns.every((part) => "err" in part) ? undefined : { ...body, txns };
+  }
+  if ("paths2Delete" in body) {
+    const paths2Delete = [...body.paths2Delete].filter((path) => isBelow(path, top));
+    return paths2Delete.length === 0 ? undefined : { ...body, paths2Delete };
+  }
+  return "path" in body && isBelow(body.path, top) ? body : undefined;
 }
 
 /** Whether `path` is `top` or a descendant of it. Both "/" and "" mean the root. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode, Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, pathList, StreamBoundary, type Txn } from "@vivarium/core/protocol";
-import { isSelected } from "./selection.ts";
+import { selectedPart } from "./selection.ts";
 import { txnFields, txnText } from "./txn-text.ts";
 
 for (const [err, op, detail] of [
@@ -17,7 +17,7 @@ for (const [err, op, detail] of [
     assert.equal(txnText(txn).split("zxid 0x3 ")[1], `${op} ${detail}`);
     assert.deepEqual([txnFields(txn).op, txnFields(txn)[op]], [op, detail]);
     assert.deepEqual(
-      ["boundary", "error"].filter((name) => isSelected(txn, { op: name })),
+      ["boundary", "error"].filter((name) => selectedPart(txn, { op: name })),
       [op],
     );
   });
@@ -28,7 +28,7 @@ test("a resumption is shown and selected as resumeSession", () => {
   const txn: Txn = { header, body: { type: OpCode.error, err: ErrorCode.SESSIONMOVED }, digest: null };
   assert.deepEqual([txnText(txn).split("zxid 0x3 ")[1], txnFields(txn).op], ["resumeSession", "resumeSession"]);
   assert.deepEqual(
-    ["resumeSession", "error"].map((op) => isSelected(txn, { op })),
+    ["resumeSession", "error"].map((op) => selectedPart(txn, { op }) !== undefined),
     [true, false],
   );
 });
