@@ -1163,14 +1163,18 @@ export function onAuthAdded(zk: ZooKeeper, listener: () => void): () => void {
   return zk.credentials.onAdded(listener);
 }
 
+const pacedViews = new WeakMap<ZooKeeper, ZooKeeper>();
+
 /**
- * Returns a view of the client for one bulk operation. Its calls back off after THROTTLEDOP, so those in flight together
+ * Returns the client's view for bulk operations. Its calls back off after THROTTLEDOP, so those in flight together
  * can take effect in any order, and their arguments must not change until they settle. Recipes that write
  * need the original client.
- * @param onThrottled Called when the view begins to slow down.
+ * @param onThrottled Called when the view begins to slow down. There is one view, so only the first call sets this.
  */
 export function paced(zk: ZooKeeper, onThrottled?: () => void): ZooKeeper {
-  return zk.paced(onThrottled);
+  const view = pacedViews.get(zk) ?? zk.paced(onThrottled);
+  pacedViews.set(zk, view);
+  return view;
 }
 
 /** The number of operations, up to `maxOperations`, for the next multi of a bulk operation on a {@link paced} view. */
