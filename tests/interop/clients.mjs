@@ -19,6 +19,8 @@ import { cached, interopDir, repoDir } from "./lib/src/paths.ts";
  * @property {string} title
  * @property {() => Promise<void>} prepare fetches and builds the program, unless it is up to date
  * @property {(target: Target) => Promise<{file: string, args: string[], env?: NodeJS.ProcessEnv}>} command
+ * @property {(args: string[]) => Promise<{file: string, args: string[]}>} [tenantCommand] runs a program that gets a tenant's
+ *   connect string and digest login
  */
 
 const programArgs = ({ address, controlPort, direct }) => [address, controlPort, direct];
@@ -78,6 +80,10 @@ const kazoo = {
   command: async (target) => ({
     file: join(cached("kazoo"), "bin", "python"),
     args: [join(interopDir, "kazoo", "client.py"), ...programArgs(target)],
+  }),
+  tenantCommand: async (args) => ({
+    file: join(cached("kazoo"), "bin", "python"),
+    args: [join(interopDir, "kazoo", "tenant.py"), ...args],
   }),
 };
 
@@ -163,7 +169,13 @@ function installNpm() {
 
 /** @type {Client[]} */
 export const clients = [
-  javaProgram("java", "Java client", "JavaClient"),
+  {
+    ...javaProgram("java", "Java client", "JavaClient"),
+    tenantCommand: async (args) => ({
+      file: "java",
+      args: await javaArgs("TenantClient", args, { logLevel: "off", extraClasspath: [javaClasses()] }),
+    }),
+  },
   javaProgram("curator", "Curator 5.9 recipes", "CuratorRecipes"),
   {
     name: "zkcli",

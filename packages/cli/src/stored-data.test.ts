@@ -280,6 +280,23 @@ test("the ids of items with a priority or a due time are read", () =>
     }
   }));
 
+test("stored tenants keep their members, limits and removal", () =>
+  serve(join(FIXTURES, ADDITIONS, "tenants"), Date.UTC(2028, 0), async (zk, anonymous, clock) => {
+    await assert.rejects(anonymous.getData("/teams/web/config"), NoAuthError);
+    await anonymous.addAuth("digest", "web:old");
+    assert.equal(String((await anonymous.getData("/teams/web/config")).data), "blue");
+    await assert.rejects(anonymous.create("/teams/web/third", ""), { name: "QuotaExceededError" });
+    await assert.rejects(anonymous.getData("/removed"), NoAuthError);
+    const { tenants } = JSON.parse(String((await zk.getData("/zookeeper/tenant-report")).data));
+    const web = tenants.find(({ name }: { name: string }) => name === "web");
+    assert.deepEqual(web.limits, { znodes: 2, bytes: 1000, rate: 100 });
+    // The old password ends on 2 January 2028.
+    clock.jumpWall(25 * HOUR_MS);
+    await assert.rejects(anonymous.getData("/teams/web/config"), NoAuthError);
+    await anonymous.addAuth("digest", "web:new");
+    await anonymous.getData("/teams/web/config");
+  }));
+
 test("the record of a rollback is read", async () => {
   const directory = join(FIXTURES, ADDITIONS, "rollback");
   assert.equal(await storage.readRollback(disk, { snapshots: directory, logs: directory }), 1);

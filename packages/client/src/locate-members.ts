@@ -1,5 +1,5 @@
 import type { TlsOptions } from "@vivarium/core/runtime";
-import { formatHost, parseConnectString } from "./connect-string.ts";
+import { formatHost, type Host, parseConnectString } from "./connect-string.ts";
 import { memberClientAddress } from "./ensemble-config.ts";
 import type { EnsembleMember } from "./ensemble-members.ts";
 import { AbortError } from "./errors.ts";
@@ -27,29 +27,41 @@ export async function locateMembers(
   options: LocateOptions,
 ): Promise<(string | null)[]> {
   const seedHosts = parseConnectString(options.hosts).hosts;
-  const countMembersOnHost = (host: string | undefined) =>
-    members.filter(({ addresses }) => addresses[0]?.host === host).length;
-  const guess = ({ addresses }: EnsembleMember): string | null => {
-    const host = addresses[0]?.host;
-    const seed = seedHosts.find((candidate) => candidate.host === host) ?? seedHosts[0];
-    if (host === undefined || seed === undefined || countMembersOnHost(host) > 1) return null;
-    return formatHost({ host, port: seed.port });
-  };
-  const hasOnePort = new Set(seedHosts.map(({ port }) => port)).size === 1;
-  const clientAddresses = members.map((member) => {
-    if (member.client !== undefined) return formatHost(memberClientAddress(member) ?? member.client);
-    const secure = options.tls && memberClientAddress(member, member.secureClient);
-    if (secure !== undefined) return formatHost(secure);
-    return options.known.get(member.id) || (hasOnePort ? guess(member) : null);
-  });
+  const clientAddresses = configuredAddresses(members, options);
   if (!clientAddresses.includes(null)) return clientAddresses;
   const unmatchedHosts = seedHosts.map(formatHost).filter((host) => !clientAddresses.includes(host));
   const ids = await Promise.all(unmatchedHosts.map((host) => readServerId(host, options)));
   return members.map((member, index) => {
-    const guessed = guess(member);
+    const guessed = guessAddress(member, members, seedHosts);
     const isOfOtherServer = ids[unmatchedHosts.indexOf(guessed ?? "")] !== undefined;
     return clientAddresses[index] ?? unmatchedHosts[ids.indexOf(member.id)] ?? (isOfOtherServer ? null : guessed);
   });
+}
+
+/** Like {@link locateMembers}, but opens no session, so the members that only a session identifies are null. */
+export function configuredAddresses(
+  members: readonly EnsembleMember[],
+  options: Pick<LocateOptions, "hosts" | "tls" | "known">,
+): (string | null)[] {
+  const seedHosts = parseConnectString(options.hosts).hosts;
+  const hasOnePort = new Set(seedHosts.map(({ port }) => port)).size === 1;
+  return members.map((member) => {
+    if (member.client !== undefined) return formatHost(memberClientAddress(member) ?? member.client);
+    const secure = options.tls && memberClientAddress(member, member.secureClient);
+    if (secure !== undefined) return formatHost(secure);
+    return options.known.get(member.id) || (hasOnePort ? guessAddress(member, members, seedHosts) : null);
+  });
+}
+
+function guessAddress(
+  member: EnsembleMember,
+  members: readonly EnsembleMember[],
+  seeds: readonly Host[],
+): string | null {
+  const host = member.addresses[0]?.host;
+  const seed = seeds.find((candidate) => candidate.host === host) ?? seeds[0];
+  const isHostShared = members.filter(({ addresses }) => addresses[0]?.host === host).length > 1;
+  return host === undefined || seed === undefined || isHostShared ? null : formatHost({ host, port: seed.port });
 }
 
 const SERVER_ID_SHIFT = 56n;

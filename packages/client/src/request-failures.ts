@@ -55,7 +55,7 @@ function explainForbidden({ op, path }: FailedRequest): string | undefined {
   if (permission === undefined) return undefined;
   const target = op === "reconfig" ? CONFIG_PATH : path;
   const node = parentPermission === undefined ? target : parentOf(path);
-  return `it needs ${permission} in the ACL of ${node}; ${ADVICE.forbidden.client}. A role may also deny access: run vivarium acl check USER PATH`;
+  return `it needs ${permission} in the ACL of ${node}; ${ADVICE.forbidden.client}. A role or a tenant may also deny access: run vivarium acl check USER PATH`;
 }
 
 /** Creates the error for a request that the server rejected with `code`. */

@@ -7,7 +7,7 @@ import { formatHost, parseConnectString } from "./connect-string.ts";
 import { memberClientAddress } from "./ensemble-config.ts";
 import type { EnsembleMember } from "./ensemble-members.ts";
 import { NoNodeError, RequestError } from "./errors.ts";
-import { locateMembers, serverIdOf } from "./locate-members.ts";
+import { configuredAddresses, serverIdOf } from "./locate-members.ts";
 import type { ClientOptions } from "./options.ts";
 import { ZooKeeper } from "./zookeeper.ts";
 
@@ -72,7 +72,7 @@ export async function viewTenants(zk: ZooKeeper, options: TenantsViewOptions): P
   const answers =
     members.length === 0
       ? [await sample(zk, { id: null, address: seeds[0] ?? null }, options)]
-      : await queryMembers(await targetsOf(members, seeds, options), seeds, options);
+      : await queryMembers(targetsOf(members, seeds, options), seeds, options);
   const usageByName = Map.groupBy(
     answers.flatMap(({ tenants }) => tenants),
     ({ name }) => name,
@@ -85,12 +85,12 @@ export async function viewTenants(zk: ZooKeeper, options: TenantsViewOptions): P
   };
 }
 
-async function targetsOf(
+function targetsOf(
   members: readonly EnsembleMember[],
   seeds: readonly string[],
   options: TenantsViewOptions,
-): Promise<Target[]> {
-  const { hosts, client, timeoutMs } = options;
+): Target[] {
+  const { hosts, client } = options;
   // If the caller reaches a client port with TLS, the ports accept both (`client.portUnification`).
   const isUnified = members.some((member) => {
     const address = memberClientAddress(member);
@@ -101,11 +101,11 @@ async function targetsOf(
       ? member
       : { ...member, client: undefined },
   );
-  const addresses = await locateMembers(reachable, { hosts, tls: client.tls, timeoutMs, known: new Map() });
+  const addresses = configuredAddresses(reachable, { hosts, tls: client.tls, known: new Map() });
   return members.map(({ id }, index) => ({ id, address: addresses[index] ?? null }));
 }
 
-/** A configured address can be out of the caller's reach, as behind NAT. Its own addresses then stand in. */
+/** A configured address can be missing, or out of the caller's reach, as behind NAT. The caller's own addresses then stand in. */
 async function queryMembers(
   targets: readonly Target[],
   seeds: readonly string[],
@@ -125,7 +125,11 @@ async function queryMembers(
 async function queryServer(target: Target, options: TenantsViewOptions): Promise<Answer> {
   const { client, timeoutMs } = options;
   if (target.address === null)
-    return failure(target, "no answer", "has an unknown client port; add its address to the connect string");
+    return failure(
+      target,
+      "no answer",
+      "is down, or its client port is unknown; add its address to the connect string",
+    );
   const unreachable = new AbortController();
   await using zk = new ZooKeeper(target.address, {
     ...client,

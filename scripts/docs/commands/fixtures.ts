@@ -193,6 +193,13 @@ export const fixtures: Record<string, Fixture> = {
       { when: /\.100000001/, as: ".?" },
     ],
   },
+  "docs/operations/tenants.md": {
+    before: `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=admin -addext subjectAltName=IP:zk1 -keyout key.pem -out ca.pem
+      cat key.pem ca.pem >admin.pem
+      ${settings("secureClientPort=2888", "secureClientPortAddress=zk1", "X509AuthenticationProvider.superUser=CN=admin")}
+      ${settings("ssl.keyStore.location=admin.pem", "ssl.trustStore.location=ca.pem")}`,
+    rules: [{ when: /127\.0\.0\.1:2281\S+/, as: "zk1:2888" }],
+  },
   "docs/operations/tls.md": {
     before: `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=admin -addext subjectAltName=IP:zk1 -keyout key.pem -out quorum-ca.pem
       cat key.pem quorum-ca.pem >operator.pem

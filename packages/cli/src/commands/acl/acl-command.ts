@@ -1,15 +1,27 @@
 import { readFileSync } from "node:fs";
-import { type ClientOptions, NoNodeError, RequestError, viewEnsemble, ZooKeeper } from "@vivarium/client";
+import { type ClientOptions, NoAuthError, NoNodeError, RequestError, viewEnsemble, ZooKeeper } from "@vivarium/client";
 import { decodeText } from "@vivarium/core/base";
-import { type ACL, type Id, Perms, parentOf, pathProblem, READ_ACL_UNSAFE, ROLES_PATH } from "@vivarium/core/protocol";
+import {
+  type ACL,
+  type Id,
+  Perms,
+  parentOf,
+  pathProblem,
+  READ_ACL_UNSAFE,
+  ROLES_PATH,
+  TENANTS_PATH,
+  type Tenant,
+} from "@vivarium/core/protocol";
 import { Roles, RolesError } from "@vivarium/server/internal/tree";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
+import { mapPipelined } from "../../shell/index.ts";
 import { tableText } from "../../table.ts";
 import type { Terminal } from "../../terminal.ts";
 import { releaseOf } from "../apache-version.ts";
 import { readIdentityWithDigest } from "../client-options.ts";
+import { readTenant } from "../tenant/tenant-store.ts";
 import { type Decision, decide, OPERATIONS } from "./explain-access.ts";
 
 type AclRequest =
@@ -48,32 +60,60 @@ async function check(
   terminal: Terminal,
 ): Promise<void> {
   const roles = rolesOverride ?? (await rolesOf(zk));
+  const tenant = await tenantOf(zk, path, terminal);
   const acl = await aclOf(zk, path);
   const parent = parentOf(path);
   const parentAcl = path === "/" ? undefined : await aclOf(zk, parent);
   let decisions: Decision[] = [];
   if (acl !== undefined) {
     for (const [operation, perm] of Object.entries(OPERATIONS))
-      decisions.push(decide(operation, perm, { path, acl, roles, ids }));
+      decisions.push(decide(operation, perm, { path, acl, roles, ids, tenant }));
   }
   if (parentAcl !== undefined) {
     const [operation, perm] = acl === undefined ? ["create", Perms.CREATE] : ["delete", Perms.DELETE];
-    decisions.push(decide(`${operation} (checked on ${parent})`, perm, { path: parent, acl: parentAcl, roles, ids }));
+    const query = { path: parent, acl: parentAcl, roles, ids, tenant };
+    const decision = decide(`${operation} (checked on ${parent})`, perm, query);
+    const isRoot = path === tenant?.path;
+    decisions.push(isRoot ? { ...decision, operation: `${operation} (superuser only)`, isAllowed: false } : decision);
   }
   // Only a superuser may change the roles, regardless of ACLs and roles.
   if (path === ROLES_PATH)
     decisions = decisions.map((decision) =>
       decision.operation === "read" ? decision : { ...decision, isAllowed: false },
     );
+  if (`${path}/`.startsWith(`${TENANTS_PATH}/`))
+    decisions = decisions.map((decision) => ({ ...decision, isAllowed: false }));
   if (asJson) return terminal.print(`${JSON.stringify(decisions, null, 2)}\n`);
   if (acl === undefined) terminal.printError(`${path} does not exist.\n`);
-  const rows = decisions.map(({ operation, isAllowed, acl, role }) => [
-    operation,
-    isAllowed ? "yes" : "no",
-    acl ?? "no entry",
-    role === undefined ? "no roles loaded" : (role ?? "no role"),
+  const rows = decisions.map((decision) => [
+    decision.operation,
+    decision.isAllowed ? "yes" : "no",
+    decision.acl ?? "no entry",
+    roleText(decision),
   ]);
-  terminal.print(tableText(["", "allowed", "ACL entry", "role"], rows));
+  terminal.print(tableText(["", "allowed", "ACL entry", tenant === undefined ? "role" : "tenant"], rows));
+}
+
+function roleText({ role, tenant }: Decision): string {
+  if (tenant !== undefined) return `${tenant.isMember ? "member" : "not a member"} of ${tenant.name}`;
+  return role === undefined ? "no roles loaded" : (role ?? "no role");
+}
+
+/** Returns the tenant that contains a path, with only its current members. */
+async function tenantOf(zk: ZooKeeper, path: string, terminal: Terminal): Promise<Tenant | undefined> {
+  try {
+    const { children } = await zk.getChildren(TENANTS_PATH);
+    for await (const stored of mapPipelined(children, (name) => readTenant(zk, name))) {
+      if (stored === undefined || !`${path}/`.startsWith(`${stored.tenant.path}/`)) continue;
+      const members = stored.tenant.members.filter(({ untilMs }) => untilMs === undefined || untilMs > Date.now());
+      return { ...stored.tenant, members };
+    }
+  } catch (error) {
+    if (!(error instanceof NoAuthError || error instanceof NoNodeError)) throw error;
+    if (error instanceof NoAuthError)
+      terminal.printError("Tenants are not considered: only the superuser can read them.\n");
+  }
+  return undefined;
 }
 
 /** Returns the ACL of a node, or undefined if the node does not exist. */

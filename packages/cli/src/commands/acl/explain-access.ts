@@ -1,4 +1,4 @@
-import { type ACL, type Id, Perms, permsText } from "@vivarium/core/protocol";
+import { type ACL, type Id, Perms, permsText, type Tenant } from "@vivarium/core/protocol";
 import { IpProvider } from "@vivarium/server/internal/auth";
 import { type AuthProvider, AuthRegistry, type Roles, SaslProvider } from "@vivarium/server/internal/tree";
 
@@ -11,6 +11,8 @@ export interface Decision {
   readonly acl: string | null;
   /** The first role that grants the permission, with its path. Null if none does; undefined if no roles are loaded. */
   readonly role: string | null | undefined;
+  /** The tenant that contains the node. Its membership replaces the roles. */
+  readonly tenant?: { readonly name: string; readonly isMember: boolean };
 }
 
 export interface AccessQuery {
@@ -19,6 +21,8 @@ export interface AccessQuery {
   /** Null if no roles are loaded. */
   readonly roles: Roles | null;
   readonly ids: readonly Id[];
+  /** The tenant that contains the node, with only its current members. */
+  readonly tenant: Tenant | undefined;
 }
 
 /** The operations on a node, and the permission that each requires. */
@@ -30,7 +34,21 @@ export const OPERATIONS = {
   "set ACL": Perms.ADMIN,
 } as const;
 
-export function decide(operation: string, perm: number, { path, acl, roles, ids }: AccessQuery): Decision {
+export function decide(operation: string, perm: number, query: AccessQuery): Decision {
+  const { tenant, ids } = query;
+  if (tenant === undefined) return decideByRoles(operation, perm, query);
+  const registry = registryFor([...ids, ...tenant.members]);
+  const own = tenant.members.filter((id) => registry.checkACL([{ perms: perm, id }], perm, ids));
+  // An ACL entry with a member's digest user name matches each of that user's passwords.
+  const userNames = own.flatMap(({ scheme, id }) =>
+    scheme === "digest" ? { scheme, id: id.split(":")[0] ?? "" } : [],
+  );
+  const decision = decideByRoles(operation, perm, { ...query, ids: [...ids, ...userNames], roles: null });
+  const isMember = own.length > 0;
+  return { ...decision, isAllowed: decision.isAllowed && isMember, tenant: { name: tenant.name, isMember } };
+}
+
+function decideByRoles(operation: string, perm: number, { path, acl, roles, ids }: AccessQuery): Decision {
   const registry = registryFor([
     ...ids,
     ...acl.map(({ id }) => id),

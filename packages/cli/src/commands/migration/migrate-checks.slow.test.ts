@@ -8,6 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect } from "@vivarium/client";
+import { digestId } from "@vivarium/client/internal";
+import { formatTenant, TENANTS_PATH } from "@vivarium/core/protocol";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/startup";
@@ -43,11 +45,12 @@ interface Members {
   readonly hasSecurePort?: boolean;
 }
 
-async function start(t: TestContext) {
+async function start(t: TestContext, extraSettings: Record<string, string> = {}) {
   const dataDir = await mkdtemp(join(tmpdir(), "vivarium-migrate-"));
   const settings = { dataDir, clientPort: "0", clientPortAddress: "127.0.0.1", preAllocSize: "0", skipACL: "yes" };
   const overrides = Object.entries({
     ...settings,
+    ...extraSettings,
     "4lw.commands.whitelist": "*",
     "session.passwords": "computed",
     forceSync: "no",
@@ -287,6 +290,20 @@ for (const [name, protect, refusal] of protections) {
     }
   });
 }
+
+test("migrate --back refuses while a tenant exists, even a removed one, whatever is ignored", async (t) => {
+  const { file, zk, arrange } = await start(t, {
+    "DigestAuthenticationProvider.superDigest": digestId("super", "admin"),
+  });
+  await zk.addAuth("digest", "super:admin");
+  const definition = formatTenant({ name: "web", path: "/web", members: [], limits: {}, isRemoved: true });
+  await zk.multi().create(TENANTS_PATH).create(`${TENANTS_PATH}/web`, definition).commit();
+  await arrange({ members: "LVV" });
+  const terminal = new FakeTerminal();
+  const args = [file, "--back", "--check", "--timeout", "60000", ...ignoring(ALL_CHECKS).split(" ")];
+  assert.equal(await cliCommand("migrate")({ args, terminal }), 1);
+  assert.match(terminal.errors, /cannot enforce tenants.*--release-data/);
+});
 
 const tlsTestdata = (name: string) =>
   escapeBackslashes(join(import.meta.dirname, `../../../../server/src/tls/testdata/${name}`));

@@ -73,12 +73,14 @@ async function remove(context: TenantContext, stored: StoredTenant, data: string
 async function waitUntilSessionsClose(context: TenantContext, { name, path }: Tenant): Promise<void> {
   const { zk, terminal, timeoutMs } = context;
   const progress = new ProgressLine(terminal);
+  // The servers spare the ephemeral nodes that the superuser has created since the removal.
+  const removedZxid = (await zk.getData(definitionPath(name))).stat.mzxid;
   const subtree = walk(zk, path, { progress, signal: new AbortController().signal });
-  let ephemerals = (await zk.exists(path)) === null ? [] : await ephemeralsAmong(zk, subtree);
+  let ephemerals = (await zk.exists(path)) === null ? [] : await ephemeralsAmong(zk, subtree, removedZxid);
   progress.clear();
   for (const endMs = performance.now() + timeoutMs; ; await sleep(POLL_MS)) {
     const sessions = (await context.view()).tenants.find((usage) => usage.name === name)?.sessions ?? 0;
-    ephemerals = await ephemeralsAmong(zk, ephemerals);
+    ephemerals = await ephemeralsAmong(zk, ephemerals, removedZxid);
     const [first] = ephemerals;
     if (sessions === 0 && first === undefined) return;
     if (performance.now() < endMs) continue;
@@ -94,11 +96,15 @@ async function waitUntilSessionsClose(context: TenantContext, { name, path }: Te
 
 type Located = { readonly path: string };
 
-async function ephemeralsAmong(zk: ZooKeeper, nodes: AsyncIterable<Located> | Iterable<Located>): Promise<Located[]> {
+async function ephemeralsAmong(
+  zk: ZooKeeper,
+  nodes: AsyncIterable<Located> | Iterable<Located>,
+  beforeZxid: number,
+): Promise<Located[]> {
   const ephemerals: Located[] = [];
   const read = async ({ path }: Located) => ({ path, stat: await zk.exists(path) });
   for await (const { path, stat } of mapPipelined(nodes, read))
-    if (stat !== null && stat.ephemeralOwner !== 0n) ephemerals.push({ path });
+    if (stat !== null && stat.ephemeralOwner !== 0n && stat.czxid < beforeZxid) ephemerals.push({ path });
   return ephemerals;
 }
 
