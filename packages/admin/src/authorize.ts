@@ -4,7 +4,7 @@
  *
  * - `origin: "vivarium"`, `exposes: "data"`, or `changes: "service"` or `"data"`: the caller must be an administrator.
  *   That is only the superuser, unless `admin.trustRootAcl` is set, because any client can set the ACL of a new root.
- *   While there are tenants, only the superuser may run those that expose anything or change data.
+ *   While /zookeeper/tenants exists, only the superuser may run those that expose anything or change data.
  * - `exposes: "history"`: the caller must be an administrator, or able to read the same znodes as a client.
  * - `exposes: "sessions"` or `changes: "counters"`: the caller must authenticate if the server requires authentication,
  *   as it must for the commands above.
@@ -156,7 +156,8 @@ function refuseNonAdministrator(
   if (!config.adminTrustsRootAcl) return errorResponse(403, SUPERUSER_NEEDED_MESSAGE);
   // These commands bypass roles, so only a caller that roles do not restrict may run them.
   if (tree.roles !== null && !auth.isExemptFromRoles(ids)) return errorResponse(403, "Not authorized");
-  if (!tree.tenants.isEmpty && (exposes !== "nothing" || changes === "data"))
+  // The node /zookeeper/tenants outlasts the last tenant, as its data does in the logs.
+  if (!tree.tenants.isUnused && (exposes !== "nothing" || changes === "data"))
     return errorResponse(403, TENANTS_MESSAGE);
   const acl = tree.acls.get(tree.nodes.aclId(tree.nodes.findPath("/")));
   const isAdministrator = (grants: (permission: number) => boolean) => ALL_PERMISSIONS.every(grants);

@@ -204,3 +204,13 @@ test("a rotated password works until its end, and the new one inherits its nodes
   await next.call(setACL("/web/own", [{ perms: Perms.READ, id: member("web") }]));
   assert.equal(await outcomes(next, ...requests), "OK NOAUTH OK", "the permissions of the entry still apply");
 });
+
+test("a standalone server closes the sessions of a removed tenant", async () => {
+  const { bed, root, web, other } = await setup();
+  await web.call(create("/web/lock", { mode: CreateMode.EPHEMERAL }));
+  await root.call(removeTenant("web"));
+  await bed.settle();
+  assert.equal(bed.server?.tree.sessions.has(web.session.sessionId), false);
+  assert.equal(await outcomes(root, exists("/web/lock"), exists("/web/a")), "NONODE OK");
+  assert.equal(await outcomes(other, exists("/"), exists("/web/a")), "OK NOAUTH");
+});

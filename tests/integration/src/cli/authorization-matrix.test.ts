@@ -13,7 +13,14 @@ import { type TestContext, test } from "node:test";
 import { allCommands } from "@vivarium/admin";
 import { acl, connect, type ZooKeeper } from "@vivarium/client";
 import { digestId } from "@vivarium/client/internal";
-import { CONFIG_PATH, CreateMode, OPEN_ACL_UNSAFE, sessionHex } from "@vivarium/core/protocol";
+import {
+  CONFIG_PATH,
+  CreateMode,
+  formatTenant,
+  OPEN_ACL_UNSAFE,
+  sessionHex,
+  TENANTS_PATH,
+} from "@vivarium/core/protocol";
 import { silentLogger } from "@vivarium/core/runtime";
 import { openGateway } from "@vivarium/gateway";
 import { loadConfig } from "@vivarium/server/internal/startup";
@@ -32,6 +39,9 @@ const PROTECTED_ACL = [
   acl("digest", digestOf("owner"), "cdrwa"),
   acl("digest", digestOf("reader"), "r"),
 ];
+/** In a tenant, the ACL also admits clients that are not members. */
+const ACL_IN_TENANT = [...PROTECTED_ACL, acl("digest", digestOf("wrong"), "cdrwa"), acl("world", "anyone", "r")];
+const TENANT_MEMBERS = ["reader", "owner"].map((user) => ({ scheme: "digest", id: digestOf(user) }));
 
 /**
  * The kinds of caller. "ip" sends `Authorization: ip`, which carries no credentials. "wrong" is a user who is in no
@@ -44,6 +54,8 @@ interface Mode {
   readonly settings: Readonly<Record<string, string | boolean>>;
   /** The callers that meet the client port's authentication requirement. Undefined if authentication is optional. */
   readonly admittedCallers?: readonly Caller[];
+  /** Whether each protected node is the root of a tenant. */
+  readonly hasTenants?: true;
 }
 
 const TRUSTED_ROOT: Mode = { settings: { "admin.trustRootAcl": true } };
@@ -56,6 +68,7 @@ const MODES: Record<string, Mode> = {
   // HTTP cannot carry a SASL login.
   "required SASL": { settings: { sessionRequireClientSASLAuth: true }, admittedCallers: [] },
   "a trusted root ACL": TRUSTED_ROOT,
+  "tenants and a trusted root ACL": { ...TRUSTED_ROOT, hasTenants: true },
   "history disabled": { settings: { "admin.history.enabled": false } },
   "snapshots disabled": { settings: { "admin.snapshot.enabled": false, "admin.restore.enabled": false } },
 };
@@ -88,7 +101,11 @@ const unlessDisabled =
   (setting: string, rule: Rule): Rule =>
   (situation) =>
     situation.mode.settings[setting] !== false && rule(situation);
-const ifSnapshotsEnabled = (rule: Rule) => unlessDisabled("admin.snapshot.enabled", rule);
+const superuserIfTenants =
+  (rule: Rule): Rule =>
+  (situation) =>
+    situation.mode.hasTenants ? situation.caller === "root" : rule(situation);
+const ifSnapshotsEnabled = (rule: Rule) => unlessDisabled("admin.snapshot.enabled", superuserIfTenants(rule));
 
 /** The nodes of one test case. */
 interface Fixture {
@@ -152,7 +169,11 @@ const ADMIN_COMMANDS: Record<string, Expectation> = {
 
   snapshot: { rule: ifSnapshotsEnabled(administrator), reveals: [DATA, CHILD, HASH] },
   // An ensemble member rejects a restore with status 500, after it has authorized the caller.
-  restore: { rule: unlessDisabled("admin.restore.enabled", administrator), body: () => "snapshot", status: 500 },
+  restore: {
+    rule: unlessDisabled("admin.restore.enabled", superuserIfTenants(administrator)),
+    body: () => "snapshot",
+    status: 500,
+  },
   shed_connections: { rule: administrator, body: () => ({ percentage: 0 }) },
 
   files: { rule: ifSnapshotsEnabled(namedAdministrator) },
@@ -162,7 +183,7 @@ const ADMIN_COMMANDS: Record<string, Expectation> = {
     reveals: [DATA, HASH],
   },
   record_backup: { rule: namedAdministrator, url: () => "?time=1" },
-  top: { rule: namedAdministrator, url: () => "?seconds=0.001" },
+  top: { rule: superuserIfTenants(namedAdministrator), url: () => "?seconds=0.001" },
   close_session: { rule: namedAdministrator, url: ({ victim }) => `?id=${victim}`, changesState: true },
   // Only an observer can choose the server that it syncs from, so these voters respond with 409.
   learner_master: { rule: namedAdministrator, url: () => "?id=1", status: 409 },
@@ -364,12 +385,14 @@ function connectAsRoot(port: number): Promise<ZooKeeper> {
 class ProtectedNodes {
   readonly #root: ZooKeeper;
   readonly #port: number;
+  readonly #mode: Mode;
   readonly #victims: ZooKeeper[] = [];
   #fixture: Fixture | undefined;
   #knownState = "";
 
-  constructor(root: ZooKeeper, port: number) {
+  constructor(root: ZooKeeper, port: number, mode: Mode) {
     this.#root = root;
+    this.#mode = mode;
     this.#port = port;
   }
 
@@ -378,13 +401,18 @@ class ProtectedNodes {
     const victim = await connectAsRoot(this.#port);
     const parent = `/case-${this.#port}-${this.#victims.push(victim)}`;
     const node = `${parent}/node`;
+    const nodeAcl = this.#mode.hasTenants ? ACL_IN_TENANT : PROTECTED_ACL;
+    if (this.#mode.hasTenants) {
+      const tenant = { name: parent.slice(1), path: node, members: TENANT_MEMBERS, limits: {}, isRemoved: false };
+      await victim.create(`${TENANTS_PATH}/${tenant.name}`, formatTenant(tenant), { makeParents: true });
+    }
     await Promise.all([
       victim.create(parent),
-      victim.create(node, DATA, { acl: PROTECTED_ACL }),
-      victim.create(`${node}/lock`, "", { acl: PROTECTED_ACL }),
-      victim.create(`${node}/${CHILD}`, "", { acl: PROTECTED_ACL, mode: CreateMode.EPHEMERAL }),
-      victim.create(`${node}/group`, "", { acl: PROTECTED_ACL }),
-      victim.create(`${node}/group/${CHILD}`, "", { acl: PROTECTED_ACL, mode: CreateMode.EPHEMERAL }),
+      victim.create(node, DATA, { acl: nodeAcl }),
+      victim.create(`${node}/lock`, "", { acl: nodeAcl }),
+      victim.create(`${node}/${CHILD}`, "", { acl: nodeAcl, mode: CreateMode.EPHEMERAL }),
+      victim.create(`${node}/group`, "", { acl: nodeAcl }),
+      victim.create(`${node}/group/${CHILD}`, "", { acl: nodeAcl, mode: CreateMode.EPHEMERAL }),
       victim.exists(`${node}/${CHILD}`, { watch: () => {} }),
     ]);
     this.#fixture = { parent, node, victim: `0x${sessionHex(victim.session.id ?? 0n)}` };
@@ -523,7 +551,9 @@ const ENTRIES: Entry[] = [
  * Whether an endpoint is tested in this mode. The default mode tests every endpoint. Other modes and root ACLs test
  * only the endpoints whose expected result may differ from the default.
  */
-function isRelevant({ rule }: Expectation, mode: Mode, isRootOpen: boolean): boolean {
+function isRelevant({ rule, reveals }: Expectation, mode: Mode, isRootOpen: boolean): boolean {
+  // Tenants must give the same results for the protected nodes as their ACLs do in the other modes.
+  if (mode.hasTenants && (reveals !== undefined || rule === reader || rule === owner)) return !isRootOpen;
   const differs = (one: Omit<AccessContext, "caller">, other: Omit<AccessContext, "caller">) =>
     CALLERS.some((caller) => rule({ ...one, caller }) !== rule({ ...other, caller }));
   const defaultMode = { settings: {} };
@@ -542,7 +572,7 @@ for (const [modeName, mode] of Object.entries(MODES)) {
     const deviations: string[] = [];
     for (const [role, member] of Object.entries(await startEnsemble(t, mode))) {
       const root = await connectAsRoot(member.clientPort);
-      const target = new ProtectedNodes(root, member.clientPort);
+      const target = new ProtectedNodes(root, member.clientPort, mode);
       try {
         await root.setACL(CONFIG_PATH, [...PROTECTED_ACL, acl("world", "anyone", "r")]);
         for (const isRootOpen of [false, true]) {

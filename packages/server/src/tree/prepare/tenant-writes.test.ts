@@ -22,11 +22,15 @@ const node = (name: string, fields: Partial<Tenant> = {}) => ({
 /** The tenant "web" has the subtree /teams/web. */
 function setup() {
   const problems: string[] = [];
-  const fixture = new PrepareFixture({ rules: { onBadTenant: (_path, problem) => problems.push(problem) } });
+  const invalid: string[] = [];
+  const fixture = new PrepareFixture({
+    onInvalidTenant: (name) => invalid.push(name),
+    rules: { onBadTenant: (_path, problem) => problems.push(problem) },
+  });
   for (const path of [TENANTS_PATH, "/teams", "/teams/web", "/new"]) fixture.execute(OpCode.create, { path }, ROOT);
   fixture.execute(OpCode.create, node("web", { path: "/teams/web" }), ROOT);
   const write = (path: string, authInfo = [MEMBER]) => fixture.errorCodeOf(OpCode.setData, { path }, { authInfo });
-  return { fixture, problems, write };
+  return { fixture, problems, invalid, write };
 }
 
 const INVALID: [string, number, Fields, RegExp][] = [
@@ -85,8 +89,8 @@ test("the number of tenants is limited, including those in flight", () => {
   assert.equal(fixture.errorCodeOf(OpCode.setData, node("t1", { members: [] }), ROOT), ErrorCode.OK);
 });
 
-test("a definition that was stored without validation closes its path until it is corrected", () => {
-  const { fixture, write } = setup();
+test("a definition that was stored without validation is reported, and closes its path", () => {
+  const { fixture, invalid, write } = setup();
   const store = ({ path, data }: { path: string; data: string }) =>
     fixture.replay({
       type: OpCode.create,
@@ -99,6 +103,7 @@ test("a definition that was stored without validation closes its path until it i
   store(node("new", { limits: { rate: -1 } }));
   store(node("twin", { path: "/teams/web" }));
   store({ ...node("junk"), data: "null" });
+  assert.deepEqual(invalid, ["new", "twin", "junk"]);
   assert.deepEqual(
     [write("/new"), write("/teams/web"), write("/teams")],
     [ErrorCode.NOAUTH, ErrorCode.NOAUTH, ErrorCode.OK],

@@ -82,6 +82,7 @@ export class PrepareFixture {
       digest?: boolean;
       releasesApplied?: boolean;
       whileBusy?: DataTreeOptions["whileBusy"];
+      onInvalidTenant?: DataTreeOptions["onInvalidTenant"];
     } = {},
   ) {
     const kinds = { extendedTypes: true, emulate353Ttl: false };
@@ -89,6 +90,7 @@ export class PrepareFixture {
       ...kinds,
       digest: options.digest ?? true,
       whileBusy: options.whileBusy,
+      onInvalidTenant: options.onInvalidTenant,
       onDigestMismatch: (zxid) => this.digestMismatches.push(zxid),
     });
     this.prepare = new Prepare({
