@@ -157,7 +157,7 @@ for (const { name, start, set } of [QUOTA_NODES, TENANT_LIMITS]) {
     }
   });
 
-  test(`${name}: each write is judged as if all earlier ones were applied`, () => {
+  test(`${name}: each write is judged as if all earlier ones were applied`, async () => {
     const property = fc.property(fc.array(anyStep, { minLength: 60, maxLength: 120 }), (steps) => {
       const fixture = start(ROOTS);
       let model: Model = new Map(ROOTS.map((root) => [root, { bytes: 0, owner: 0n }]));
@@ -191,7 +191,7 @@ for (const { name, start, set } of [QUOTA_NODES, TENANT_LIMITS]) {
       fixture.apply();
       assert.deepEqual(fixture.digestMismatches, []);
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 }
 
