@@ -17,6 +17,7 @@ import { currentRoute, linkTo, linkToNode, VIEWS, type View } from "./router.ts"
 import { SearchPage } from "./search/search-page.tsx";
 import { KeysDialog } from "./shortcuts.tsx";
 import { SignInDialog } from "./sign-in-dialog.tsx";
+import { TenantsPage } from "./tenants/tenants-page.tsx";
 import { SelectionBar } from "./tree/selection-bar.tsx";
 import { TreeView } from "./tree/tree-view.tsx";
 import { WatchPage } from "./watch/watch-page.tsx";
@@ -30,6 +31,7 @@ const viewLabels: Readonly<Record<View, string>> = {
   locks: "Locks",
   clients: "Clients",
   ensemble: "Ensemble",
+  tenants: "Tenants",
 };
 
 /** Views that show the tree in a sidebar. The other views cover the entire ensemble. */
@@ -123,6 +125,7 @@ function CurrentView() {
       {view === "locks" && <LocksPage />}
       {view === "clients" && <ClientsPage key={session} />}
       {view === "ensemble" && <EnsemblePage />}
+      {view === "tenants" && <TenantsPage />}
     </>
   );
 }

@@ -3,7 +3,17 @@ import { signal } from "@preact/signals";
 import { pathProblem } from "@vivarium/core/protocol";
 import { guardNavigation } from "./navigation-guard.ts";
 
-export const VIEWS = ["overview", "nodes", "services", "search", "watch", "locks", "clients", "ensemble"] as const;
+export const VIEWS = [
+  "overview",
+  "nodes",
+  "services",
+  "search",
+  "watch",
+  "locks",
+  "clients",
+  "ensemble",
+  "tenants",
+] as const;
 export type View = (typeof VIEWS)[number];
 
 export interface Route {

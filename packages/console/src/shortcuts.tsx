@@ -2,7 +2,7 @@
 import { Dialog } from "./components/dialog.tsx";
 
 const KEYS = {
-  "0 … 7": "Switch view",
+  "0 … 8": "Switch view",
   t: "Focus the tree",
   "↑ ↓ ← →": "Navigate, collapse and expand",
   Space: "Select a node",

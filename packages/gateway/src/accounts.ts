@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
-import { type ClientOptions, NoAuthError, ZooKeeper } from "@vivarium/client";
+import { type ClientOptions, NoAuthError, type TlsOptions, ZooKeeper } from "@vivarium/client";
 import { type CallerOrigin, type EvictionPolicy, FairPool, type InProcessNetwork } from "@vivarium/core/runtime";
 import { type FeedPool, Feeds } from "./events/feeds.ts";
 import { type Caller, originOf, UNKNOWN_ADDRESS } from "./http/callers.ts";
@@ -31,7 +31,15 @@ export interface InProcessServer {
    */
   readonly passesAddresses: boolean;
   readonly ownMembership?: (() => OwnMembership) | undefined;
+  /**
+   * Returns the server's client address, and the TLS options with which it can connect to other members. The address is the
+   * TLS port if the server has one, so that a caller's credentials are not sent in the clear.
+   */
+  readonly clientPort?: (() => Promise<{ hosts: string; tls?: TlsOptions }>) | undefined;
 }
+
+/** What it takes to open a session with a caller's identity. */
+export type Access = Pick<AccountsOptions, "connectString" | "client" | "inProcess">;
 
 /** The minimum time before credentials that failed are tried again. Each attempt creates a session on the servers. */
 const RETRY_MS = 5000;
@@ -145,6 +153,13 @@ export class Accounts {
     return this.#connect(identityOf(authorization), this.#originOf(caller), { sessionTimeoutMs, renewSession: false });
   }
 
+  /** For sessions that the caller of this method opens and closes itself. @throws Problem 401 */
+  accessOf(authorization: string | undefined, caller: Caller): Access {
+    const { connectString, inProcess } = this.#options;
+    const client = this.#clientOptionsOf(identityOf(authorization), this.#originOf(caller));
+    return { connectString, client, inProcess };
+  }
+
   /**
    * Returns the caller's origin as reported to the server. A remote caller never inherits another address, such as
    * 127.0.0.1.
@@ -172,13 +187,16 @@ export class Accounts {
   }
 
   #connect(identity: Identity | undefined, origin: CallerOrigin, overrides: ClientOptions = {}): Account {
-    const { connectString, client, feedPool, inProcess } = this.#options;
+    const { connectString, feedPool } = this.#options;
+    const options = { ...this.#clientOptionsOf(identity, origin), ...overrides };
+    return new Account(new ZooKeeper(connectString, options), feedPool);
+  }
+
+  #clientOptionsOf(identity: Identity | undefined, origin: CallerOrigin): ClientOptions {
+    const { client, inProcess } = this.#options;
     const networkOption = inProcess === undefined ? {} : { network: inProcess.network.from(origin) };
     const authOption = identity === undefined ? {} : { auth: [identity] };
-    return new Account(
-      new ZooKeeper(connectString, { ...CLIENT_DEFAULTS, ...client, ...networkOption, ...authOption, ...overrides }),
-      feedPool,
-    );
+    return { ...CLIENT_DEFAULTS, ...client, ...networkOption, ...authOption };
   }
 
   async close(): Promise<void> {

@@ -85,7 +85,7 @@ async function isSuperuser(zk: ZooKeeper): Promise<boolean | undefined> {
 }
 
 /** @throws ZooKeeperError */
-async function hasSuperuserId(zk: ZooKeeper): Promise<boolean> {
+export async function hasSuperuserId(zk: ZooKeeper): Promise<boolean> {
   try {
     return (await zk.whoAmI()).some(({ authScheme }) => authScheme === "super");
   } catch (error) {

@@ -18,6 +18,7 @@ import type { LocksResponse } from "./routes/locks.ts";
 import type { MultiResponse } from "./routes/multi.ts";
 import type { OverviewResponse, RecipeResponse, ServicesResponse } from "./routes/recipes.ts";
 import type { SignInStatus } from "./routes/sign-ins.ts";
+import type { TenantsResponse } from "./routes/tenants.ts";
 
 export type { NodeEvent } from "./events/node-event.ts";
 
@@ -40,5 +41,6 @@ export interface Responses {
   readonly "ensemble/addresses": JsonOf<typeof AddressesResponse>;
   readonly "ensemble/clients": JsonOf<typeof ClientsResponse>;
   readonly "ensemble/clients/{session}": JsonOf<typeof ClientResponse>;
+  readonly "ensemble/tenants": JsonOf<typeof TenantsResponse>;
   readonly "sign-in": JsonOf<typeof SignInStatus>;
 }

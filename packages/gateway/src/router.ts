@@ -25,6 +25,7 @@ import { nodeRoutes } from "./routes/nodes.ts";
 import { recipeRoutes } from "./routes/recipes.ts";
 import { sessionRoutes } from "./routes/sessions.ts";
 import { signInRoutes } from "./routes/sign-ins.ts";
+import { tenantRoutes } from "./routes/tenants.ts";
 import type { Servers } from "./servers.ts";
 import type { SignIns } from "./sign-ins.ts";
 import { parseBody, validate } from "./validation.ts";
@@ -50,6 +51,7 @@ const routes: readonly AnyRoute[] = [
   ...recipeRoutes,
   ...ensembleRoutes,
   ...memberRoutes,
+  ...tenantRoutes,
   ...historyRoutes,
   ...signInRoutes,
   health,

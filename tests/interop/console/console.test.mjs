@@ -27,6 +27,7 @@ import { dialogSteps } from "./dialog-steps.mjs";
 import { operatorSteps, superUser } from "./operator-steps.mjs";
 import { recipeSteps } from "./recipe-steps.mjs";
 import { steps } from "./steps.mjs";
+import { tenantSteps } from "./tenant-steps.mjs";
 
 /** Returns helpers that start resources for one test. Each adds its cleanup function to `cleanups`. */
 function fixturesOf({ hostPort, dataDir }, cleanups) {
@@ -108,7 +109,7 @@ if (long && against.includes("apache")) {
     runSteps(t, startApache, { ...steps, ...dataSteps, ...dialogSteps, ...recipeSteps }));
 }
 
-const slowSteps = { ...dataSteps, ...dialogSteps, ...operatorSteps, ...recipeSteps, ...connectionSteps };
+const slowSteps = { ...dataSteps, ...dialogSteps, ...operatorSteps, ...recipeSteps, ...connectionSteps, ...tenantSteps };
 
 test("the console against vivarium", (t) => {
   const allSteps = { ...steps, ...(includeSlow && slowSteps) };

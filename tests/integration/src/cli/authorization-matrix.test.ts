@@ -276,6 +276,7 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
   },
   "GET /v1/ensemble": { rule: client },
   "GET /v1/ensemble/metrics": { rule: client },
+  "GET /v1/ensemble/tenants": { rule: (situation) => client(situation) && situation.caller === "root" },
   "GET /v1/ensemble/clients": { rule: ifFourLetterWordsAllowed, refusedStatus: [200] },
   "GET /v1/ensemble/clients/:session": {
     rule: ifFourLetterWordsAllowed,

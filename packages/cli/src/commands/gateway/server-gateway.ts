@@ -7,7 +7,7 @@ import type { RunningServer } from "@vivarium/server/internal/service";
 import { reachableAt } from "../server/local-address.ts";
 import { gatewayOptionsOf } from "./gateway-options.ts";
 
-interface ServerAccess extends Pick<RunningServer, "address"> {
+interface ServerAccess extends Pick<RunningServer, "address" | "secureAddress"> {
   readonly commands: CommandRunner | undefined;
   readonly inProcessNetwork: InProcessNetwork;
   readonly budget: MemoryBudget;
@@ -20,10 +20,11 @@ interface ServerAccess extends Pick<RunningServer, "address"> {
  * @returns undefined if no gateway is configured, or if it fails to start; the server then keeps running without it
  */
 export async function openServerGateway(
-  { address, commands, inProcessNetwork, budget, ownMembership }: ServerAccess,
+  server: ServerAccess,
   config: ServerConfig,
   logger: Logger,
 ): Promise<Gateway | undefined> {
+  const { address, commands, inProcessNetwork, budget, ownMembership } = server;
   const { gatewayPort: port, gatewayHost: host } = config;
   if (port === undefined) return undefined;
   const { openGateway } = await import("@vivarium/gateway");
@@ -34,7 +35,12 @@ export async function openServerGateway(
       budget,
       connectString: reachableAt(address),
       admin: commands && ((request) => commands.run(request)),
-      inProcess: { network: inProcessNetwork, passesAddresses: config.gatewayPassesAddresses, ownMembership },
+      inProcess: {
+        network: inProcessNetwork,
+        passesAddresses: config.gatewayPassesAddresses,
+        ownMembership,
+        clientPort: () => clientPortOf(server, config, logger),
+      },
     });
   } catch (error) {
     const { message: problem, syscall } = error as NodeJS.ErrnoException;
@@ -47,4 +53,13 @@ export async function openServerGateway(
     });
     return undefined;
   }
+}
+
+/** Returns the port at which the gateway looks for the other members. With TLS, it uses the stores of the client port. */
+async function clientPortOf({ address, secureAddress }: ServerAccess, config: ServerConfig, logger: Logger) {
+  if (secureAddress === null && !config.clientPortUnification) return { hosts: reachableAt(address) };
+  const { openClientTls } = await import("@vivarium/server/internal/tls");
+  const onWarning = (problem: string) => logger.debug("gateway: a TLS setting is not used", { problem });
+  const tls = await openClientTls({ settings: config.clientTls, matchesByAddress: false, onWarning });
+  return { hosts: reachableAt(secureAddress ?? address), tls };
 }

@@ -24,7 +24,16 @@ export const startFullServer: StartServer = async ({ config, logger, ...hooks })
     const { budget, serverId } = server.status();
     const ownMembership = () => ({ serverId, publicText: server.publicMembership?.() });
     const gateway = await openServerGateway(
-      { address: server.address, commands: admin?.commands, inProcessNetwork, budget, ownMembership },
+      {
+        address: server.address,
+        get secureAddress() {
+          return server.secureAddress;
+        },
+        commands: admin?.commands,
+        inProcessNetwork,
+        budget,
+        ownMembership,
+      },
       config,
       logger,
     );
