@@ -90,9 +90,9 @@ test("a generated client writes, reads and watches nodes", async (t) => {
   const asJson = { Accept: "application/json" };
   const binary = Buffer.from([0, 0xff, 0xfe, 10, 13]);
 
-  for (const [path, bytes, json] of [
-    ["app/db/url", Buffer.from('{"ä":1}\r\n'), { text: '{"ä":1}\r\n' }],
-    ["app/keys/a b?#%2F+é", binary, { base64: binary.toString("base64") }],
+  for (const { path, bytes, json } of [
+    { path: "app/db/url", bytes: Buffer.from('{"ä":1}\r\n'), json: { text: '{"ä":1}\r\n' } },
+    { path: "app/keys/a b?#%2F+é", bytes: binary, json: { base64: binary.toString("base64") } },
   ]) {
     await t.test(path, async () => {
       await api.putNode({ path: { path }, query: { parents: "true" }, body: new Blob([bytes]) });

@@ -109,7 +109,14 @@ if (long && against.includes("apache")) {
     runSteps(t, startApache, { ...steps, ...dataSteps, ...dialogSteps, ...recipeSteps }));
 }
 
-const slowSteps = { ...dataSteps, ...dialogSteps, ...operatorSteps, ...recipeSteps, ...connectionSteps, ...tenantSteps };
+const slowSteps = {
+  ...dataSteps,
+  ...dialogSteps,
+  ...operatorSteps,
+  ...recipeSteps,
+  ...connectionSteps,
+  ...tenantSteps,
+};
 
 test("the console against vivarium", (t) => {
   const allSteps = { ...steps, ...(includeSlow && slowSteps) };
