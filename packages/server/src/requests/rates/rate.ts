@@ -22,15 +22,15 @@ export const SHARED = "";
 export class Rate {
   readonly rule: RateRule;
   readonly #prefix: string;
-  readonly #admitted: Accounts;
-  readonly #refused = new Accounts(REFUSALS_PER_SECOND);
+  readonly #admitted: ArrivalTimes;
+  readonly #refused = new ArrivalTimes(REFUSALS_PER_SECOND);
   #refusalsSincePause = 0;
   /** Caches the account by `authInfo` array. A connection gets a new array whenever it adds an identity. */
   readonly #accounts = new WeakMap<object, { account: string | undefined }>();
 
   constructor(rule: RateRule) {
     this.rule = rule;
-    this.#admitted = new Accounts(rule.perSecond);
+    this.#admitted = new ArrivalTimes(rule.perSecond);
     this.#prefix = rule.below === "/" ? "" : `${rule.below}/`;
   }
 
@@ -82,7 +82,7 @@ export class Rate {
  * The generic cell rate algorithm (GCRA). Each account stores one number: the time at which its requests would have
  * finished at the rate. Bursts of one second's worth are allowed.
  */
-class Accounts {
+class ArrivalTimes {
   readonly #costMs: number;
   /** The GCRA theoretical arrival time of each recently active account. */
   readonly #arrivalTimesMs = new Map<string, number>();
