@@ -107,6 +107,7 @@ export const tenantSteps = {
     await button(page, "Save").click();
     await page.getByText("Saved.").waitFor();
     await row(page, "classified").waitFor();
+    await row(page, "shop").getByText("1").waitFor();
 
     await open(page, gateway, "/nodes/teams/shop");
     await region(page, "Children").getByText("classified").waitFor();
@@ -114,7 +115,10 @@ export const tenantSteps = {
     await signIn(page, { User: "wiki", Password: "pass" });
     await page.getByTitle("Sign out").waitFor();
     await page.getByRole("heading", { name: "Permission denied" }).waitFor();
-    await row(page, "shop").waitFor();
+    await until(
+      "a row without the member's child count",
+      async () => (await row(page, "shop").textContent()) === "shop",
+    );
     assert.doesNotMatch(await page.locator("body").innerText(), /classified/);
   },
 };

@@ -133,6 +133,7 @@ class NodeTree {
 
   /** Resubscribes and reloads, because a different user may have different permissions. */
   restart(): void {
+    this.#stats.clear();
     this.#live.restart();
     this.reload();
     void this.reveal(this.#selected);
