@@ -16,7 +16,7 @@ export async function logIn(connecting: Promise<RawClient>, user: string, passwo
 }
 
 /** By default, the tenant "web" has the subtree /web and the member "web". */
-export function definition(name: string, fields: Partial<Tenant> = {}): string {
+function definition(name: string, fields: Partial<Tenant> = {}): string {
   return formatTenant({ name, path: `/${name}`, members: [member(name)], limits: {}, isRemoved: false, ...fields });
 }
 
