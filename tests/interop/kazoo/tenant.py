@@ -19,14 +19,14 @@ def refused(error, call, *args):
 zk = KazooClient(hosts=HOSTS, auth_data=[("digest", LOGIN)])
 outsider = KazooClient(hosts=HOSTS)
 zk.start()
-outsider.start()
 
 zk.create("/app/config", b"blue", makepath=True)
 assert zk.get("/app/config")[0] == b"blue"
 with zk.Lock("/lock"):
     print("ok a member writes, reads and locks")
 
-refused(NoAuthError, outsider.get, "/app/config")
+# kazoo reads its chroot when it starts.
+refused(NoAuthError, outsider.start)
 print("ok a client without the login is refused")
 
 refused(QuotaExceededError, lambda: [zk.create("/item-", sequence=True) for _ in range(10)])

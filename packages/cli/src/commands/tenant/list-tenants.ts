@@ -4,7 +4,7 @@ import { ExitCode } from "../../exit-code.ts";
 import { tableText } from "../../table.ts";
 import { bytesText } from "../doctor/finding.ts";
 import { describeMember } from "./tenant-members.ts";
-import { printResult, readName, requireTenant, type TenantAction } from "./tenant-store.ts";
+import { printResult, readName, requireTenant, type TenantAction, warnAboutServers } from "./tenant-store.ts";
 
 /** The request rates are measured over this time. */
 const SAMPLE_MS = 1000;
@@ -25,7 +25,7 @@ export function planList(line: CommandLine): TenantAction {
     printResult(context, { ...view, tenants: tenants.map((tenant) => ({ ...tenant, members })) }, [
       tables.join("\n").trimEnd(),
     ]);
-    for (const problem of view.problems) terminal.printError(`${problem} Its clients are not counted.\n`);
+    warnAboutServers(view, terminal, "Its clients are not counted.");
     return view.problems.length === 0 ? ExitCode.ok : ExitCode.unexpected;
   };
 }

@@ -101,9 +101,14 @@ export function printResult({ asJson, terminal }: TenantContext, json: object, l
 }
 
 /** Names the servers that did not report. They do not stop a change, because revoking a credential cannot wait for them. */
-export function warnAboutServers({ servers }: TenantsView, terminal: Terminal): void {
+export function warnAboutServers(
+  { servers, tenants }: TenantsView,
+  terminal: Terminal,
+  consequence = "It gets the change when it syncs with the leader.",
+): void {
+  const exposure = tenants.length === 0 ? "" : " Only ACLs protect the tenants' data there.";
   for (const { state, problem } of servers) {
-    if (state === "unsupported") terminal.printError(`${problem} Upgrade it.\n`);
-    if (state === "no answer") terminal.printError(`${problem} It gets the change when it syncs with the leader.\n`);
+    if (state === "unsupported") terminal.printError(`${problem}${exposure} Upgrade it.\n`);
+    if (state === "no answer") terminal.printError(`${problem} ${consequence}\n`);
   }
 }
