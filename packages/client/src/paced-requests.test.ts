@@ -7,7 +7,7 @@ import { paced } from "./zookeeper.ts";
 
 /** Starts a server that throttles every delete until `limit.isOn` is false, and a paced view with 50 deletes. */
 async function startThrottled(options: { signal?: AbortSignal; timeoutMs?: number } = {}) {
-  const harness = await startHarness({ requestTimeoutMs: 20_000 });
+  const harness = await startHarness({ requestTimeoutMs: 20_000, renewSession: true });
   const limit = { isOn: true, notices: 0 };
   harness.server.on("delete", ({ xid }, connection) =>
     connection.reply(xid, limit.isOn ? ErrorCode.THROTTLEDOP : ErrorCode.OK),
@@ -63,4 +63,15 @@ test("closing the client ends the waiting calls", async () => {
   await run(10);
   await Promise.all([zk.close(), run(2000)]);
   assert.ok((await errors).every((error) => (error as Error).name === "ClosedError"));
+});
+
+test("during an outage, the waiting calls time out together and not in turn", async () => {
+  const { server, run, errors } = await startThrottled();
+  let failures: unknown[] = [];
+  void errors.then((all) => (failures = all));
+  await run(10);
+  await server.stop();
+  server.last.close();
+  await run(3 * 20_000);
+  assert.ok(failures.at(-1) instanceof RequestTimeoutError);
 });

@@ -12,8 +12,10 @@ import { Request } from "./request.ts";
 const isThrottled = (error: unknown): boolean =>
   error instanceof ThrottledOpError && !(error instanceof QueueFullError);
 
+const isTimeout = (error: unknown): boolean => error instanceof RequestTimeoutError;
+
 export function newPacer({ clock, random, requestTimeoutMs }: Settings, onThrottled?: () => void): Pacer {
-  return new Pacer({ clock, random, isThrottled, onThrottled, patienceMs: requestTimeoutMs });
+  return new Pacer({ clock, random, isThrottled, isTimeout, onThrottled, patienceMs: requestTimeoutMs });
 }
 
 /** Submits copies of `request` until one is not throttled. `options.timeoutMs` covers them all, and the pauses. */

@@ -114,6 +114,19 @@ test("deleteSubtree does not continue after its queued batch has failed with an 
   assert.equal(nodes.size, 101);
 });
 
+test("a throttled deleteSubtree sends nothing after it has failed", async () => {
+  const { zk, server, run } = await startHarness({ extensions: false });
+  servePaths(server, new Set(["/a", ...leaves]), () => undefined);
+  let multis = 0;
+  // The four batches are refused, and the connection is lost while the first is repeated.
+  server.on("multi", ({ xid }, connection) =>
+    ++multis === 5 ? connection.close() : connection.reply(xid, ErrorCode.THROTTLEDOP),
+  );
+  const multisAtFailure = assert.rejects(zk.deleteSubtree("/a"), { name: "ConnectionLossError" }).then(() => multis);
+  await run(600_000);
+  assert.equal(multis, await multisAtFailure);
+});
+
 const longPath = `/a/${"x".repeat(200_000)}`;
 const numbers = (count: number) => Array.from({ length: count }, (_, index) => index);
 const largeTrees: [title: string, paths: string[], minListings?: number][] = [
@@ -148,6 +161,7 @@ for (const [title, paths, minListings = 1] of largeTrees) {
     const zk = {
       deleteAtomically,
       delete: (path: string) => deleteAtomically([path]),
+      batchSize: (maxOperations: number) => maxOperations,
       deleteSubtreesAtomically: () => Promise.reject(new UnimplementedError(ErrorCode.UNIMPLEMENTED, { op: "delete" })),
       listChildren: (path: string) => ({
         async *pages() {

@@ -144,6 +144,14 @@ async function inBatches<T, R>(items: readonly T[], call: (item: T) => Promise<R
   return outcomes;
 }
 
+/** Throws the first error only when all calls have settled, because a throttled call would otherwise be sent later. */
+async function resultsOf<T, R>(items: readonly T[], call: (item: T) => Promise<R>): Promise<R[]> {
+  return (await inBatches(items, call)).map((outcome) => {
+    if (outcome.status === "rejected") throw outcome.reason;
+    return outcome.value;
+  });
+}
+
 /** Returns `path` and all its descendants in breadth-first order. */
 export async function listSubtree(zk: TreeClient, path: string, options: ConsistencyOptions = {}): Promise<string[]> {
   const remaining = limitsOf(zk, options);
@@ -157,11 +165,7 @@ export async function listSubtree(zk: TreeClient, path: string, options: Consist
 }
 
 async function childrenOfAll(zk: TreeClient, parents: readonly string[], limits: () => CallOptions): Promise<string[]> {
-  const results = await inBatches(parents, (parent) => childrenOf(zk, parent, limits()));
-  return results.flatMap((result) => {
-    if (result.status === "rejected") throw result.reason;
-    return result.value;
-  });
+  return (await resultsOf(parents, (parent) => childrenOf(zk, parent, limits()))).flat();
 }
 
 async function childrenOf(zk: TreeClient, path: string, limits: CallOptions): Promise<string[]> {
@@ -282,7 +286,7 @@ async function deleteWithoutListing(
 ): Promise<string[]> {
   const subtrees = paths.length < MIN_SIBLINGS_FOR_BATCH ? paths : await deleteLeaves(zk, paths, limits);
   const subtreeBatches = deleteBatches(zk, subtrees);
-  return (await Promise.all(subtreeBatches.map((batch) => deleteOnServer(zk, batch, limits)))).flat();
+  return (await resultsOf(subtreeBatches, (batch) => deleteOnServer(zk, batch, limits))).flat();
 }
 
 /** Reads one page of each node's children, until the names fill a step. Returns the tasks that follow, last first. */
@@ -370,7 +374,7 @@ async function deleteLeaves(
   limits: () => CallOptions,
 ): Promise<string[]> {
   const pathBatches = deleteBatches(zk, paths);
-  const areDeleted = await Promise.all(pathBatches.map((batch) => deleteBatch(zk, batch, limits)));
+  const areDeleted = await resultsOf(pathBatches, (batch) => deleteBatch(zk, batch, limits));
   return pathBatches.filter((_, index) => !areDeleted[index]).flat();
 }
 

@@ -3,6 +3,8 @@ import { Fifo } from "./fifo.ts";
 export interface PacerOptions {
   /** Whether the server refused a request, without any effect, because of a rate limit or overload. */
   isThrottled(error: unknown): boolean;
+  /** Whether a request timed out. The waiting calls are then sent together, or else each would time out in its turn. */
+  isTimeout?(error: unknown): boolean;
   /** The pacer gives up if the server admits no request for this long. See also {@link PacedCall.operations}. */
   readonly patienceMs: number;
   /** Called when the pacer begins to hold requests back. */
@@ -78,6 +80,7 @@ export class Pacer {
         return result;
       } catch (error) {
         if (!this.#options.isThrottled(error)) {
+          if (this.#options.isTimeout?.(error)) this.#window = Number.POSITIVE_INFINITY;
           this.#onAdmitted();
           throw error;
         }
