@@ -11,6 +11,16 @@ test("a point in time is a zxid, a time or an age", () => {
     ["1.5d", { wallMs: Date.parse("2026-12-17T15:00Z") }],
   ] as const)
     assert.deepEqual(readPoint(text, nowMs), expected, text);
-  for (const text of ["1", "-1h", "1M", "1h30m", "1constructor", "9999999999d", "2026-13-01", "0xffffffffffffffff"])
+  for (const text of [
+    "1",
+    "-1h",
+    "1M",
+    "1h30m",
+    "1constructor",
+    "9999999999d",
+    "10000001d",
+    "2026-13-01",
+    "0xffffffffffffffff",
+  ])
     assert.throws(() => readPoint(text, nowMs), /invalid point in time/, text);
 });

@@ -31,7 +31,8 @@ export function readPoint(text: string, nowMs = Date.now()): Point {
   if (/^0x[0-9a-f]+$/i.test(text) && Number.isSafeInteger(Number(text))) return { zxid: Number(text) };
   const ageMs = durationMs(text) ?? Number.NaN;
   const wallMs = new Date(/^\d{4}-\d\d-\d\d/.test(text) ? text : nowMs - ageMs).getTime();
-  if (!Number.isNaN(wallMs)) return { wallMs };
+  // A zxid without its 0x, as in the file name log.10000001d, would be an age that reaches back before 1970.
+  if (Number.isNaN(ageMs) ? !Number.isNaN(wallMs) : wallMs >= 0) return { wallMs };
   throw new UsageError(
     `invalid point in time "${text}": expected a zxid such as 0x1a0000002f, a time such as 2026-12-19T03:00Z, or an age such as 90s, 15m, 1h or 2d.`,
   );
