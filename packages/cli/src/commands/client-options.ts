@@ -46,8 +46,8 @@ export function readIdentity(line: CommandLine, java?: JavaClient): Promise<Clie
 }
 
 /**
- * Like {@link readIdentity}, but VIVARIUM_AUTH stands in for `--auth-file`. The shell and the gateway ignore that variable,
- * because it usually holds the superuser's password, which must not reach a script or an HTTP caller unasked.
+ * Like {@link readIdentity}, but VIVARIUM_AUTH stands in for `--auth-file`. That variable usually holds the superuser's
+ * password, so the shell, the gateway, `migrate` and `log undo`, which seldom need it, do not send it unasked.
  */
 export async function readIdentityWithDigest(line: CommandLine): Promise<ClientOptions> {
   const identity = await readIdentity(line);

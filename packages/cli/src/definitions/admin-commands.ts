@@ -165,7 +165,7 @@ It rolls back to the old server if the new one does not catch up in time or its 
       ),
       integerOption("--within <seconds>", "Time allowed for the new server to catch up", 1, 1_000_000).default(600),
       timeoutOption(5000),
-      authFileOption("the superuser"),
+      explicitAuthFileOption(),
       ...identityOptions(),
     )
     .epilog({

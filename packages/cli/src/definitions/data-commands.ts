@@ -3,6 +3,7 @@ import { type Handler, integerOption, type LazyCommand } from "../command-line.t
 import {
   adminIdentityOptions,
   authFileOption,
+  explicitAuthFileOption,
   identityOptions,
   newHistoryOptions,
   partialOption,
@@ -286,7 +287,7 @@ function defineLogCommand(root: LazyCommand): void {
       partialOption(),
       sequenceOption(),
       logDirOption(),
-      authFileOption("a user who may write the subtree"),
+      explicitAuthFileOption(),
       ...identityOptions(),
     );
 }

@@ -5,7 +5,7 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { type TestContext, test } from "node:test";
-import { CreateMode, connect } from "@vivarium/client";
+import { acl, CreateMode, connect } from "@vivarium/client";
 import { makeZxid } from "@vivarium/core/protocol";
 import { NodeClock, silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
@@ -158,6 +158,21 @@ test("log undo --server restores a sequence counter", async (t) => {
   const undone = await run(logCommand, "undo", "/log", dataDir, ...options);
   assert.equal(undone.code, 0, undone.err);
   assert.equal(await append(), "/log/e-0000000010");
+});
+
+test("log undo uses --auth-file, and not the password in VIVARIUM_AUTH", async (t) => {
+  const { hosts, zk, dataDir, folder } = await start(t);
+  await zk.addAuth("digest", "bob:secret");
+  await zk.setACL("/other", [acl("auth", "", "cdrwa")]);
+  const to = `0x${(await zk.setData("/other", "old")).mzxid.toString(16)}`;
+  await zk.setData("/other", "new");
+  t.mock.property(process, "env", { ...process.env, VIVARIUM_AUTH: "bob:secret" });
+  const args = ["undo", "/other", dataDir, "--to", to, "--server", hosts, "--yes"];
+  assert.equal((await run(logCommand, ...args)).code, 1);
+  await writeFile(`${folder}.auth`, "bob:secret");
+  const undone = await run(logCommand, ...args, "--auth-file", `${folder}.auth`);
+  assert.equal(undone.code, 0, undone.err);
+  assert.equal(String((await zk.getData("/other")).data), "old");
 });
 
 test("the last backup with znodes is kept after clients have deleted them all", async (t) => {

@@ -19,7 +19,7 @@ import { writeEntries } from "@vivarium/tree-sync";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { RestoreSource } from "../../shell/index.ts";
-import { applyArguments, readIdentityWithDigest, rejectChroot } from "../client-options.ts";
+import { applyArguments, readIdentity, rejectChroot } from "../client-options.ts";
 import { readPoint } from "../times.ts";
 import { differenceFields, differencesBetween, differenceText } from "./differences.ts";
 import { jsonLine, streamOutput } from "./output.ts";
@@ -120,7 +120,7 @@ async function applyToEnsemble(
   const { restoreCommands, runShell } = await import("../../shell/index.ts");
   const apply = ["apply", "the log", "--under", path, "--prune", ...applyArguments(line)];
   const args = ["--server", server, ...(line.has("yes") ? ["--yes"] : []), ...apply];
-  const client = await readIdentityWithDigest(line);
+  const client = await readIdentity(line);
   const errors = new Writable({
     write(chunk: Buffer, _, done) {
       terminal.printError(chunk.toString());

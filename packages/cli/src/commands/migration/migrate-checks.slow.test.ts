@@ -416,3 +416,13 @@ for (const [lines, isOpen] of [
     assert.equal(/does not need the superuser/.test(terminal.printed), isOpen);
   });
 }
+
+test("migrate does not send the password in VIVARIUM_AUTH", async (t) => {
+  // This server closes a session that sends a digest password.
+  const fixture = await start(t, { "DigestAuthenticationProvider.enabled": "false" });
+  await fixture.arrange({ members: "LVV" });
+  t.mock.property(process, "env", { ...process.env, VIVARIUM_AUTH: "super:secret" });
+  const terminal = new FakeTerminal();
+  const args = [fixture.file, "--back", "--check", "--timeout", "60000", ...ignoring("settings").split(" ")];
+  assert.equal(await cliCommand("migrate")({ args, terminal }), 0, terminal.errors);
+});

@@ -9,7 +9,7 @@ import { type CommandLine, type Invocation, UsageError } from "../../command-lin
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
 import { isApache39, OLD_APACHE_RISK, releaseOf, versionProblem } from "../apache-version.ts";
-import { readIdentityWithDigest } from "../client-options.ts";
+import { readIdentity } from "../client-options.ts";
 import { hasSessionSecret } from "../doctor/session-passwords.ts";
 import { systemPropertiesIn } from "../environment/jvm-flags.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
@@ -91,7 +91,7 @@ async function readPlan(line: CommandLine): Promise<Plan> {
     isConfirmed: line.has("yes"),
     ignored: line.values("ignore"),
     settings: line.values("set"),
-    identity: await readIdentityWithDigest(line),
+    identity: await readIdentity(line),
     withinMs: line.number("within") * 1000,
     timeoutMs: line.number("timeout"),
   };
