@@ -319,7 +319,7 @@ const gatewaySamples: readonly Sample[] = [
   gateway("GET /v1/ensemble", 200),
   gateway("GET /v1/ensemble/addresses", 200, { query: { sessions: "0x1,0x2" } }),
   gateway("GET /v1/ensemble/metrics", 200),
-  gateway("GET /v1/ensemble/tenants", 401),
+  gateway("GET /v1/ensemble/tenants", 200),
   gateway("GET /v1/ensemble/clients", 200, { query: { search: "/t" } }),
   ownSession(gateway("GET /v1/ensemble/clients/:session", 200, { rest: "/" })),
   gateway("DELETE /v1/ensemble/clients/:session", 404, { rest: "/0x7" }),
