@@ -16,7 +16,7 @@ test("a formatted tenant is parsed to an equal one", () => {
   const variants = [
     {},
     { members: [], limits: {}, isRemoved: true },
-    { name: "A".repeat(63), path: "/zookeeper2/größe" },
+    { name: "A".repeat(63), path: "/zookeeper2/ü" },
     { members: Array(MAX_TENANT_MEMBERS).fill(member) },
   ];
   for (const variant of variants) {

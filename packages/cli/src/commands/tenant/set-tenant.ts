@@ -96,7 +96,7 @@ function readGraceMs(line: CommandLine): number | undefined {
   if (!line.has("rotate") && !line.has("remove-member"))
     throw new UsageError("--grace applies only to --rotate and --remove-member.");
   if (text === "0") return 0;
-  const [, digits, unit] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
+  const [, digits, unit] = /^(\d{1,6})(s|m|h|d)$/.exec(text) ?? [];
   if (unit !== undefined) return Number(digits) * UNITS_MS[unit as keyof typeof UNITS_MS];
   throw new UsageError(`--grace takes 0 or a duration such as 90s, 30m, 2h or 7d, but got "${text}".`);
 }
