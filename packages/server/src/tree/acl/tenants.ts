@@ -171,7 +171,10 @@ export function readStoredTenant(
 
 function closedTenant(name: string, text: string): Tenant | undefined {
   try {
-    const tenant: Tenant = { name, path: JSON.parse(text)?.path, members: [], limits: {}, isRemoved: false };
+    const path: unknown = JSON.parse(text)?.path;
+    // Formatting a deeply nested value would overflow the stack.
+    if (typeof path !== "string") return undefined;
+    const tenant: Tenant = { name, path, members: [], limits: {}, isRemoved: false };
     // Only the path is validated, because the name may be what is invalid.
     parseTenant("any", formatTenant(tenant));
     return tenant;

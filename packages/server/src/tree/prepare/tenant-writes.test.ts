@@ -115,3 +115,11 @@ test("a definition that was stored without validation is reported, and closes it
     [ErrorCode.OK, ErrorCode.OK, ErrorCode.NOAUTH],
   );
 });
+
+test("a stored definition whose path is a deeply nested object is only reported", () => {
+  const { fixture, invalid } = setup();
+  const data = Buffer.from(`{"path":${'{"0":'.repeat(100_000)}1${"}".repeat(100_000)}}`);
+  const { path } = node("deep");
+  fixture.replay({ type: OpCode.create, path, data, acl: OPEN_ACL_UNSAFE, ephemeral: false, parentCVersion: 100 });
+  assert.deepEqual(invalid, ["deep"]);
+});
