@@ -4,7 +4,7 @@
  *
  * - `origin: "vivarium"`, `exposes: "data"`, or `changes: "service"` or `"data"`: the caller must be an administrator.
  *   That is only the superuser, unless `admin.trustRootAcl` is set, because any client can set the ACL of a new root.
- *   While /zookeeper/tenants exists, only the superuser may run those that expose anything or change data.
+ *   Only the superuser may run those that would show or replace the data of tenants.
  * - `exposes: "history"`: the caller must be an administrator, or able to read the same znodes as a client.
  * - `exposes: "sessions"` or `changes: "counters"`: the caller must authenticate if the server requires authentication,
  *   as it must for the commands above.
@@ -145,7 +145,7 @@ const unknownHostProblem = (host: string): string =>
 
 function refuseNonAdministrator(
   server: ServerInService,
-  { origin, exposes, changes }: Access,
+  { origin, exposes, changes, isForBackups }: Access,
   { via, credentials, unknownHost }: Caller,
   ids: readonly Id[],
 ): CommandResponse | undefined {
@@ -156,8 +156,10 @@ function refuseNonAdministrator(
   if (!config.adminTrustsRootAcl) return errorResponse(403, SUPERUSER_NEEDED_MESSAGE);
   // These commands bypass roles, so only a caller that roles do not restrict may run them.
   if (tree.roles !== null && !auth.isExemptFromRoles(ids)) return errorResponse(403, "Not authorized");
-  // The node /zookeeper/tenants outlasts the last tenant, as its data does in the logs.
-  if (!tree.tenants.isUnused && (exposes !== "nothing" || changes === "data"))
+  // The node /zookeeper/tenants outlasts the last tenant, as its data does in the logs, which a backup copies.
+  const hasTenants = isForBackups ? !tree.tenants.isUnused : !tree.tenants.isEmpty;
+  // The history keeps to the boundaries by itself.
+  if (hasTenants && (exposes === "data" || exposes === "sessions" || changes === "data"))
     return errorResponse(403, TENANTS_MESSAGE);
   const acl = tree.acls.get(tree.nodes.aclId(tree.nodes.findPath("/")));
   const isAdministrator = (grants: (permission: number) => boolean) => ALL_PERMISSIONS.every(grants);

@@ -212,10 +212,33 @@ test("an administrator who is not the superuser gets no command that shows or re
   const { alice, run } = started;
   await alice.setACL("/", ONLY_ALICE);
   assert.equal((await run("snapshot", ALICE)).status, 200);
-  await addTenant(t, started);
+  await alice.create("/open", "public");
+  const root = await addTenant(t, started);
+  // A client could not use this name of the server, so only an administrator gets the history.
+  const credentials = { scheme: "digest", auth: "alice:secret" };
+  const caller: Caller = {
+    via: "admin port",
+    address: "::1",
+    certificate: null,
+    credentials,
+    unknownHost: "a.example",
+  };
+  for (const [path, isRefused] of Object.entries({ "/open": false, [`${TENANTS_PATH}/hers`]: true })) {
+    const query = new URLSearchParams({ path });
+    const history = await started.fixture.admin.commands?.run({ name: "history", method: "GET", query, caller });
+    assert.equal(history?.status === 403, isRefused, path);
+  }
   for (const command of ["GET snapshot", "GET files", "GET top", "POST restore"]) {
     const [method, name = ""] = command.split(" ");
     assert.match((await run(name, ALICE, method)).text, /data of tenants/, command);
   }
   assert.equal((await run("close_session?id=0x1", ALICE, "POST")).status, 404);
+
+  // Only the logs still hold the data of a deleted tenant.
+  await root.delete(`${TENANTS_PATH}/hers`);
+  assert.equal((await run("top?seconds=0.001", ALICE)).status, 200);
+  assert.doesNotMatch((await run("snapshot", ALICE)).text, /data of tenants/);
+  assert.match((await run("files", ALICE)).text, /data of tenants/);
+  await root.delete(TENANTS_PATH);
+  assert.equal((await run("files", ALICE)).status, 200);
 });
