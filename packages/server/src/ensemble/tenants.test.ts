@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CreateMode, TENANTS_PATH } from "@vivarium/core/protocol";
+import { CreateMode, TENANT_REPORT_PATH, TENANTS_PATH } from "@vivarium/core/protocol";
 import { create, exists, getData, type RawClient, reconfig, setData } from "@vivarium/test-support";
 import {
   addTenant,
@@ -89,9 +89,22 @@ test("a removal closes the sessions that have used the subtree, and no others", 
   assert.equal(await root.outcome(removeTenant("web")), "OK");
   await ensemble.run(100);
   assert.deepEqual([closed.filter(isAlive).length, kept.filter(isAlive).length], [0, kept.length]);
+  // `vivarium tenant remove` waits until no session counts.
+  const { body } = await root.call(getData(TENANT_REPORT_PATH));
+  assert.match(Buffer.from(body).toString(), /"sessions":0/);
   assert.equal(await outcomes(root, exists("/web/lock1"), exists("/web")), "NONODE OK");
   assert.equal(await outcomes(await client(ensemble.leader, "web"), exists("/web")), "NOAUTH");
   await ensemble.assertConverged();
+  await ensemble.end();
+});
+
+test("a removal closes local sessions too", async () => {
+  const { ensemble, client, root } = await setup({ observers: 1, settings: { localSessionsEnabled: true } });
+  const readers: RawClient[] = [];
+  for (const member of ensemble.members) readers.push(await client(member, "web"));
+  for (const reader of readers) assert.equal(await reader.outcome(getData("/web")), "OK");
+  await root.call(removeTenant("web"));
+  await ensemble.until("all are disconnected", () => readers.every((reader) => reader.isClosed));
   await ensemble.end();
 });
 

@@ -3,12 +3,13 @@ import type { Timer } from "@vivarium/core/runtime";
 import { isSuperuser, NONE } from "../tree/index.ts";
 import type { ZooKeeperServer } from "./zookeeper-server.ts";
 
-type Host = Pick<ZooKeeperServer, "clock" | "closeSession" | "listener" | "log" | "tree">;
+type Host = Pick<ZooKeeperServer, "auth" | "clock" | "closeSession" | "listener" | "log" | "tree">;
 
 /**
  * Closes the sessions of removed tenants during one term:
  *
  * - Each server closes the sessions of its own clients that have used the subtree as members, except the superuser's.
+ *   After any other change, it forgets the use by clients that are no longer members, so that a later removal spares them.
  * - The leader closes the sessions that owned an ephemeral node in the subtree at the removal, connected or not.
  *
  * Each term begins with all removed tenants, because the previous one may have ended before it had closed their sessions.
@@ -38,8 +39,7 @@ export class RemovedTenants {
   }
 
   #changed(tenant: Tenant): void {
-    if (!tenant.isRemoved) return;
-    this.#due.set(tenant.name, tenant);
+    if (tenant.isRemoved) this.#due.set(tenant.name, tenant);
     this.#timer ??= this.#server.clock.setTimer(0, () => this.#closeDue());
   }
 
@@ -48,9 +48,17 @@ export class RemovedTenants {
     this.#due = new Map();
     this.#timer = null;
     const tenantBySession = new Map<bigint, string>();
-    for (const { session, usedTenants, authInfo } of this.#server.listener.connections()) {
-      if (session === null || usedTenants === null || isSuperuser(authInfo)) continue;
-      for (const name of usedTenants) if (due.has(name)) tenantBySession.set(session.id, name);
+    const { auth, listener, tree } = this.#server;
+    for (const { session, usedTenants, authInfo } of listener.connections()) {
+      if (session === null || usedTenants === null) continue;
+      // A client can authenticate as the superuser after it has used a subtree.
+      if (isSuperuser(authInfo)) usedTenants.clear();
+      for (const name of usedTenants) {
+        const tenant = tree.tenants.get(name);
+        if (due.has(name)) tenantBySession.set(session.id, name);
+        else if (tenant === undefined || !(tenant.isRemoved || auth.isMember(tenant, authInfo)))
+          usedTenants.delete(name);
+      }
     }
     if (this.#isLeader)
       for (const tenant of due.values()) for (const id of this.#owners(tenant)) tenantBySession.set(id, tenant.name);
