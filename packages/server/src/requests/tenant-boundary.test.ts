@@ -12,8 +12,11 @@ import {
   ListFilter,
   ListWithDataRequest,
   OPEN_ACL_UNSAFE,
+  OpCode,
   Perms,
   ROLES_PATH,
+  raiseSequenceName,
+  SetWatches,
   TENANTS_PATH,
   WatchReplayStatus,
 } from "@vivarium/core/protocol";
@@ -84,6 +87,47 @@ test("nothing changes outside the subtrees", async () => {
   const sequential = create("/web", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
   const requests = [create("/web2"), create("/teams/s"), getChildren("/"), setData("/teams", "x"), sequential];
   assert.equal(await outcomes(other, ...requests, exists("/webs")), "OK OK OK OK OK NONODE");
+});
+
+test("a root with a sequential name does not keep others from creating its siblings", async () => {
+  const { root, other } = await setup();
+  const sequential = create("/q/n", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+  await outcomes(root, create("/q"), sequential, addTenant("first", { path: "/q/n0000000000" }));
+  await root.call(addTenant("third", { path: "/q/n0000000002" }));
+  const inside = create("/web/", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+  assert.equal(await outcomes(other, sequential, sequential, inside), "OK NOAUTH NOAUTH");
+});
+
+test("no other spelling of a path leads into a subtree", async () => {
+  const { root, other } = await setup();
+  for (const path of ["//web/a", "web/a", "/web//a", "/web/a/", "/teams/../web/a", "\ufeff/web/a", "/web/a\0"]) {
+    const results = await outcomes(other, getData(path), setData(path, "x"), remove(path), create(`${path}/b`));
+    assert.doesNotMatch(results, /OK/, path);
+  }
+  assert.equal(await outcomes(root, exists("/web/a")), "OK");
+});
+
+test("the public number of watches does not show whether an outsider has restored one on an existing node", async () => {
+  const { bed, other } = await setup();
+  const paths = ["/web/a", "/web/missing"];
+  const lists = { relativeZxid: 0, dataWatches: [], existWatches: paths, childWatches: paths };
+  await other.call(raw(OpCode.setWatches, encode(SetWatches, lists)));
+  assert.match(await bed.fourLetterWord("mntr"), /zk_watch_count\t4\n/);
+  assert.deepEqual(eventPaths(other), []);
+});
+
+test("four-letter words hide the names in a subtree", async () => {
+  const { bed, web } = await setup();
+  await outcomes(web, create("/web/secret", { mode: CreateMode.EPHEMERAL }), exists("/web/secret", true));
+  await outcomes(web, create("/public", { mode: CreateMode.EPHEMERAL }), exists("/public", true));
+  // This name raises the parent's counter so far that `dump` lists the parent.
+  await outcomes(web, create("/web/secret-queue"), create(`/web/secret-queue/${raiseSequenceName(2e9)}`));
+  for (const word of ["dump", "wchc", "wchp"]) {
+    const response = await bed.fourLetterWord(word);
+    assert.doesNotMatch(response, /secret/);
+    assert.match(response, /\/web\/\(hidden 1\)\n/);
+    assert.match(response, /\/public\n/);
+  }
 });
 
 test("only the superuser reads, watches or changes the definitions, whatever their ACLs say", async () => {
@@ -213,4 +257,14 @@ test("a standalone server closes the sessions of a removed tenant", async () => 
   assert.equal(bed.server?.tree.sessions.has(web.session.sessionId), false);
   assert.equal(await outcomes(root, exists("/web/lock"), exists("/web/a")), "NONODE OK");
   assert.equal(await outcomes(other, exists("/"), exists("/web/a")), "OK NOAUTH");
+});
+
+test("a removal spares a session that had lost its membership earlier", async () => {
+  const { bed, root, web } = await setup();
+  await web.call(getData("/web"));
+  for (const change of [setTenant("web", { members: [] }), removeTenant("web")]) {
+    await root.call(change);
+    await bed.settle();
+  }
+  assert.equal(bed.server?.tree.sessions.has(web.session.sessionId), true);
 });

@@ -8,7 +8,6 @@ import {
   OpCode,
   parentPath,
   QUOTA_PATH,
-  sequenceSuffix,
   TENANTS_PATH,
   type Tenant,
   TenantError,
@@ -43,7 +42,8 @@ export class TenantWrites {
     const { authInfo } = request;
     // Only the reaper sends this operation, and it has no identity.
     if (op.type === OpCode.deleteContainer) return ErrorCode.OK;
-    const path = isSequential(op.flags) ? op.path + sequenceSuffix(0) : op.path;
+    // The final name is not known yet. No root contains a NUL, so only the parent decides, and `protectsRoot` follows.
+    const path = isSequential(op.flags) ? `${op.path}\0` : op.path;
     if (auth.isBarred(tenants, path, authInfo) || (this.#limitsTenant(op) && !isSuperuser(authInfo)))
       return rules.checkSession(request, false) || ErrorCode.NOAUTH;
     if (!isInTenantsNode(path)) return ErrorCode.OK;

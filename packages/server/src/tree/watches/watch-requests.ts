@@ -34,7 +34,7 @@ export interface WatchCaller {
  * Returns an ErrorCode; throws a ProtocolError for a record that cannot be read.
  *
  * A caller that is barred from a path is not told whether it has a watch there. Whether a restored watch has fired would
- * show that the node exists or has changed.
+ * show that the node has changed.
  */
 export function executeWatchRequest(
   tree: WatchableTree,
@@ -46,10 +46,10 @@ export function executeWatchRequest(
   const { watcher } = caller;
   switch (type) {
     case OpCode.setWatches:
-      setWatches(tree, watcher, SetWatches.read(reader));
+      setWatches(tree, caller, SetWatches.read(reader));
       return ErrorCode.OK;
     case OpCode.setWatches2:
-      setWatches2(tree, watcher, SetWatches2.read(reader));
+      setWatches2(tree, caller, SetWatches2.read(reader));
       return ErrorCode.OK;
     case OpCode.addWatch:
       return addWatch(tree, caller, reader, writer);
@@ -71,8 +71,9 @@ export function executeWatchRequest(
   }
 }
 
-function setWatches2(tree: WatchableTree, watcher: Watcher, request: SetWatches2): void {
-  setWatches(tree, watcher, request);
+function setWatches2(tree: WatchableTree, caller: WatchCaller, request: SetWatches2): void {
+  const { watcher } = caller;
+  setWatches(tree, caller, request);
   for (const path of request.persistentWatches) {
     tree.readWork.addText(path.length);
     tree.watches.addPersistent(path, watcher, AddWatchMode.PERSISTENT);
@@ -89,30 +90,35 @@ function setWatches2(tree: WatchableTree, watcher: Watcher, request: SetWatches2
  *
  * The request is not evidence that the client ever held these watches. A replayed event therefore carries the node's
  * current ACL, and the watcher filters it like a live event. A deleted node has no ACL, and `exists` reports its absence
- * to every client, so NodeDeleted is subject only to roles and tenants. Apache ZooKeeper 3.9.6 applies the same ACL rules.
+ * to every client, so NodeDeleted is subject only to roles. Apache ZooKeeper 3.9.6 applies the same ACL rules.
+ *
+ * A watch on a path from which the caller is barred is always restored. The number of watches is public, and would
+ * otherwise show whether the node exists.
  *
  * @see DataTree.setWatches
  */
-function setWatches(tree: WatchableTree, watcher: Watcher, request: SetWatches): void {
+function setWatches(tree: WatchableTree, { watcher, isBarred }: WatchCaller, request: SetWatches): void {
   const { nodes, watches, readWork } = tree;
   const since = request.relativeZxid;
   for (const path of request.dataWatches) {
     readWork.addText(path.length);
     const node = nodes.findPath(path);
-    if (node === NONE) replay(watcher, path, EventType.NodeDeleted, OPEN_ACL_ID);
+    if (isBarred(path)) watches.addData(path, watcher);
+    else if (node === NONE) replay(watcher, path, EventType.NodeDeleted, OPEN_ACL_ID);
     else if (nodes.mzxid(node) > since) replay(watcher, path, EventType.NodeDataChanged, nodes.aclId(node));
     else watches.addData(path, watcher);
   }
   for (const path of request.existWatches) {
     readWork.addText(path.length);
     const node = nodes.findPath(path);
-    if (node !== NONE) replay(watcher, path, EventType.NodeCreated, nodes.aclId(node));
+    if (node !== NONE && !isBarred(path)) replay(watcher, path, EventType.NodeCreated, nodes.aclId(node));
     else watches.addData(path, watcher);
   }
   for (const path of request.childWatches) {
     readWork.addText(path.length);
     const node = nodes.findPath(path);
-    if (node === NONE) replay(watcher, path, EventType.NodeDeleted, OPEN_ACL_ID);
+    if (isBarred(path)) watches.addChild(path, watcher);
+    else if (node === NONE) replay(watcher, path, EventType.NodeDeleted, OPEN_ACL_ID);
     else if (nodes.pzxid(node) > since) replay(watcher, path, EventType.NodeChildrenChanged, nodes.aclId(node));
     else watches.addChild(path, watcher);
   }
