@@ -392,6 +392,44 @@ for (const { title, connections, window, request, cost } of [
   });
 }
 
+test("the pauses after refusals delay a ping by at most a quarter of the session timeout, and end with the flood", async () => {
+  const { client, clock } = await start("rateLimit.r=10");
+  const flooders = [];
+  for (let at = 0; at < 4; at++) flooders.push(await client());
+  for (const flooder of flooders) flooder.sendBatch(...times(2000, exists("/")), ping);
+  await clock.run(1100);
+  assert.deepEqual(
+    flooders.map(({ replies }) => replies.length),
+    [2001, 2001, 2001, 2001],
+  );
+  await clock.run(3000);
+  const late = await client();
+  await late.call(multi(...new Array(50).fill({ type: OpCode.check, path: "/", version: -1 })));
+  await clock.run(1000);
+  late.take();
+  late.sendBatch(...times(40, exists("/")));
+  await clock.run(0);
+  assert.deepEqual([late.replies.length, servedCount(late)], [40, 0]);
+});
+
+for (const [title, request] of [
+  ["writes", setData("/a", "x".repeat(1_000_000))],
+  ["reads", getData("/a")],
+] as const) {
+  test(`a member that ${title} a megabyte at a time is slowed down to one per second, and never refused`, async () => {
+    const { client, clock, superuser } = await startWithTenants({ rate: 10 });
+    await superuser.call(setData("/a", "x".repeat(1_000_000)));
+    const member = await client("a:pw");
+    const errors: number[] = [];
+    member.onPacket = (packet) => {
+      if (packet.kind === "reply" && errors.push(packet.err) < 10) member.send(request);
+    };
+    member.send(request);
+    await clock.run(3500);
+    assert.deepEqual(errors, new Array(5).fill(ErrorCode.OK));
+  });
+}
+
 for (const settings of ["", "extensionsEnabled=false"]) {
   test(`only the superuser reads the report of tenants, which no real node hides (${settings || "defaults"})`, async () => {
     const { client, superuser, report } = await startWithTenants({ rate: 3, znodes: 9 }, settings, {

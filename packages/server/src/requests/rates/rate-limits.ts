@@ -91,7 +91,7 @@ export class RateLimits {
       if (rate === undefined || rate.waitMs(account, nowMs) <= remainingWaitMs) continue;
       request.refusal = ErrorCode.THROTTLEDOP;
       this.#countThrottled(rate, charge, this.#host.stats.rateRefusals);
-      return this.#slowDownRefusals(connection, { ...charge, rate }, request.size, nowMs);
+      return this.#slowDownRefusals(connection, { ...charge, rate }, request, nowMs);
     }
     this.#charge(connection, charges, remainingWaitMs, nowMs);
   }
@@ -101,26 +101,23 @@ export class RateLimits {
     if (sizeBytes < BYTES_PER_REQUEST || this.#host.tree.tenants.isEmpty) return;
     const charges = this.#tenantCharges(connection, operationsOf(request.type, reader));
     for (const charge of charges) {
-      charge.count = Math.floor(sizeBytes / BYTES_PER_REQUEST);
+      charge.count = countForSize(charge, sizeBytes);
       if (charge.counters !== undefined) charge.counters.requests += charge.count;
     }
     const nowMs = this.#host.clock.monotonicMs();
     this.#charge(connection, charges, this.#remainingWaitMs(connection, request, nowMs), nowMs);
   }
 
-  #longestWaitMs({ session }: ClientConnection): number {
-    return Math.min(this.#maxWaitMs, (session?.timeoutMs ?? 0) * SHARE_OF_TIMEOUT);
-  }
-
-  #remainingWaitMs(connection: ClientConnection, { receivedMs }: PendingRequest, nowMs: number): number {
-    return Math.max(0, receivedMs + this.#longestWaitMs(connection) - nowMs);
+  #remainingWaitMs({ session }: ClientConnection, { receivedMs }: PendingRequest, nowMs: number): number {
+    const longestWaitMs = Math.min(this.#maxWaitMs, (session?.timeoutMs ?? 0) * SHARE_OF_TIMEOUT);
+    return Math.max(0, receivedMs + longestWaitMs - nowMs);
   }
 
   #chargesFor(connection: ClientConnection, { type, size }: PendingRequest, reader: BorrowedReader): Charge[] {
     const { config, tree } = this.#host;
     let operations = tree.tenants.isEmpty ? undefined : operationsOf(type, reader);
     const charges = operations === undefined ? [] : this.#tenantCharges(connection, operations);
-    for (const charge of charges) charge.count += Math.floor(size / BYTES_PER_REQUEST);
+    for (const charge of charges) charge.count += countForSize(charge, size);
     for (const rate of this.#rules) {
       const account = rate.accountOf(connection, type);
       if (account === undefined) continue;
@@ -184,11 +181,13 @@ export class RateLimits {
   #slowDownRefusals(
     connection: ClientConnection,
     { rate, account, count, counters }: Charge & { readonly rate: Rate },
-    sizeBytes: number,
+    { size, receivedMs }: PendingRequest,
     nowMs: number,
   ): void {
-    const waitMs = rate.refuse(account, Math.max(count, Math.floor(sizeBytes / BYTES_PER_REQUEST)), nowMs);
-    const pauseMs = Math.min(waitMs, this.#longestWaitMs(connection));
+    const waitMs = rate.refuse(account, Math.max(count, Math.floor(size / BYTES_PER_REQUEST)), nowMs);
+    // The pauses for the requests of one read from the socket add up, and a ping may be the last of them.
+    const latestMs = receivedMs + (connection.session?.timeoutMs ?? 0) * SHARE_OF_TIMEOUT;
+    const pauseMs = Math.min(waitMs, this.#maxWaitMs, latestMs - nowMs);
     if (pauseMs > 0) this.#pause(connection, pauseMs, nowMs);
     this.#log.warn("refused a request that exceeds a rate limit", {
       ...(counters === undefined ? { rule: `rateLimit.${rate.rule.name}` } : { tenant: rate.rule.name }),
@@ -217,6 +216,15 @@ export class RateLimits {
     const timer = this.#host.clock.setTimer(Math.ceil(pauseMs), unpause, { background: true });
     this.#pauses.set(connection, { timer, endMs });
   }
+}
+
+/**
+ * What a tenant is charged for the size of a request or a reply. With the request itself, that is at most one second's
+ * allowance. Otherwise one megabyte at a rate of 10 would have all members refused for 23 seconds.
+ */
+function countForSize({ rate }: Charge, sizeBytes: number): number {
+  const count = Math.floor(sizeBytes / BYTES_PER_REQUEST);
+  return rate === undefined ? count : Math.min(count, rate.rule.perSecond - 1);
 }
 
 function rateOf({ name, path, limits }: Tenant): Rate | undefined {

@@ -11,6 +11,8 @@ const BURST_MS = 1000;
 const REFUSALS_PER_SECOND = 1000;
 /** Refusals are answered in batches of this size, because a pause costs more than a refusal. */
 const REFUSALS_PER_PAUSE = 16;
+/** Pauses are bounded, so many connections can exceed that rate. They must not be slowed down long after they have stopped. */
+const MAX_REFUSAL_DEBT_MS = 2000;
 const MAX_ACCOUNT_CHARS = 256;
 /** The account of a rule that all clients share. */
 export const SHARED = "";
@@ -70,7 +72,7 @@ export class Rate {
 
   /** Counts refused requests, and returns how long their connection must pause; usually 0. */
   refuse(account: string, count: number, nowMs: number): number {
-    this.#refused.charge(account, count, nowMs);
+    if (this.#refused.waitMs(account, nowMs) < MAX_REFUSAL_DEBT_MS) this.#refused.charge(account, count, nowMs);
     this.#refusalsSincePause += count;
     if (this.#refusalsSincePause < REFUSALS_PER_PAUSE) return 0;
     this.#refusalsSincePause = 0;
