@@ -35,6 +35,8 @@ const INTERVAL_MS = 2;
 const SUPERUSER = "super:benchmark";
 
 const FLOODS: readonly (Flood & { readonly key: string; readonly title: string })[] = [
+  // These writes are only delayed, never refused, so this row shows the cost of the load that the limit allows.
+  { key: "paced", title: "writes, 30 × 1 in flight", kind: "write", connections: 30, window: 1, sizeBytes: 100 },
   {
     key: "pipelined",
     title: "writes, 30 × 1,000 in flight",
