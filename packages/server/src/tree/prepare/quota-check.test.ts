@@ -216,3 +216,32 @@ test("a quota binds a tenant only if it lies in the tenant's subtree", () => {
   const outcomes = ["/teams/b", "/teams/a/b", "/teams/a/in/b"].map((path) => fixture.errorCodeOf(create, add(path)));
   assert.deepEqual(outcomes, [QUOTAEXCEEDED, OK, QUOTAEXCEEDED]);
 });
+
+test("a quota cannot block changes to the definitions of tenants", () => {
+  for (const root of ["/zookeeper", TENANTS_PATH]) {
+    const fixture = QUOTA_NODES.start([]);
+    for (const path of ["/zookeeper", TENANTS_PATH]) fixture.execute(create, { path: `/zookeeper/quota${path}` });
+    QUOTA_NODES.set(fixture, root, { count: 0, bytes: 0 });
+    assert.equal(fixture.errorCodeOf(create, add(TENANTS_PATH), SUPERUSER), OK);
+    for (const count of [1, 1000]) TENANT_LIMITS.set(fixture, "/q", { count, bytes: 1 });
+  }
+});
+
+test("the first writes of many tenants do not each read all pending changes", () => {
+  let busyCalls = 0;
+  const fixture = new PrepareFixture({ whileBusy: () => void busyCalls++ });
+  const roots = Array.from({ length: 30 }, (_, i) => `/t${i}`);
+  for (const path of [TENANTS_PATH, ...roots]) fixture.execute(create, { path }, SUPERUSER);
+  for (const root of roots) TENANT_LIMITS.set(fixture, root, { count: 2, bytes: 1 });
+  fixture.apply();
+  busyCalls = 0;
+  const ops = Array.from({ length: 5000 }, (_, i) => add(`/${i}`));
+  assert.equal(refusedAt(fixture, ops), -1);
+  const ofMulti = busyCalls;
+  assert.ok(ofMulti > 0);
+  for (const root of roots) {
+    const outcomes = ["a", "b"].map((name) => fixture.errorCodeOf(create, add(`${root}/${name}`)));
+    assert.deepEqual(outcomes, [OK, QUOTAEXCEEDED]);
+  }
+  assert.ok(busyCalls < 5 * ofMulti, `${busyCalls} calls, of which ${ofMulti} for the multi`);
+});

@@ -1,5 +1,5 @@
 import { quotaStatsPath, type Tenant, type TxnBody, UNLIMITED, type Zxid } from "@vivarium/core/protocol";
-import type { TenantView } from "../acl/tenants.ts";
+import { isInTenantsNode, type TenantView } from "../acl/tenants.ts";
 import type { DataTree } from "../data-tree.ts";
 import { type Limits, quotaExceeded, type Size, subtreeSize } from "../quota.ts";
 import type { ChangeRecords } from "./change-records.ts";
@@ -34,8 +34,8 @@ interface Growth {
 }
 
 /**
- * Checks writes against quotas and the limits of tenants. The usage includes the writes in flight. A request is judged by its net effect on each
- * quantity, so one that adds nothing passes even if the subtree is over its limit.
+ * Checks writes against quotas and the limits of tenants. The usage includes the writes in flight. A request is judged
+ * by its net effect on each quantity, so one that adds nothing passes even if the subtree is over its limit.
  */
 export class QuotaCheck {
   /** The part of a multi that is being validated, or undefined outside a multi. */
@@ -101,8 +101,8 @@ export class QuotaCheck {
       this.#grow(growth, count, bytes, isEphemeral);
     }
     const root = this.#rules.enforceQuota ? this.#quotas.rootOf(path) : undefined;
-    // Any client can set a quota above a tenant's root, so that must not limit the tenant.
-    if (root === undefined || root.length < (tenant?.path.length ?? 0)) return;
+    // Any client can set a quota above a tenant's root, so that must not limit the tenant or changes to its definition.
+    if (root === undefined || root.length < (tenant?.path.length ?? 0) || isInTenantsNode(path)) return;
     const growth = this.#growths.getOrInsertComputed(root, () => noGrowth(root, this.#quotas.limitsOf(root), false));
     this.#grow(growth, count, bytes, isEphemeral);
   }
@@ -117,6 +117,8 @@ export class QuotaCheck {
   #judge(zxid: Zxid): number | undefined {
     const growths = [...this.#growths.values()].filter(({ count, bytes }) => count > 0 || bytes > 0);
     const roots = growths.map(({ root }) => root);
+    // Each measurement reads all pending changes, so a new leader measures its tenants together.
+    if (roots.length > 0 && this.#records.sizes.isEmpty) for (const { path } of this.#tree.tenants) roots.push(path);
     this.#records.sizes.measure(roots, zxid);
     let failedAt: number | undefined;
     for (const growth of growths) {
