@@ -1,18 +1,28 @@
 /** The usage of all tenants. Each server counts only its own clients, so this opens a session on every member. */
 
 import { errorMessage } from "@vivarium/core/base";
-import { TENANT_REPORT_PATH, type TenantReport, type TenantUsage, VIRTUAL_CZXID } from "@vivarium/core/protocol";
+import {
+  CONFIG_PATH,
+  Perms,
+  TENANT_REPORT_PATH,
+  type TenantReport,
+  type TenantUsage,
+  VIRTUAL_CZXID,
+} from "@vivarium/core/protocol";
 import { NodeClock } from "@vivarium/core/runtime";
 import { formatHost, parseConnectString } from "./connect-string.ts";
 import { memberClientAddress } from "./ensemble-config.ts";
-import type { EnsembleMember } from "./ensemble-members.ts";
+import type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
 import { NoNodeError, RequestError } from "./errors.ts";
 import { configuredAddresses, serverIdOf } from "./locate-members.ts";
 import type { ClientOptions } from "./options.ts";
 import { ZooKeeper } from "./zookeeper.ts";
 
 export interface TenantsViewOptions {
-  /** The connect string of the caller's client. It locates the members that have no configured client port. */
+  /**
+   * The connect string of the caller's client. It locates the members that have no configured client port. If another
+   * client can have written /zookeeper/config, only these addresses get the credentials.
+   */
   readonly hosts: string;
   /** The credentials for the session on each member. With `tls`, they are sent only to TLS ports. */
   readonly client: ClientOptions;
@@ -56,6 +66,8 @@ interface Answer {
   readonly tenants: readonly TenantView[];
 }
 
+const NOT_TRUSTED = `was not asked, because the ACL of ${CONFIG_PATH} allows writes or a client has set its data; check the address, and add it to the connect string`;
+
 const clock = new NodeClock();
 
 /**
@@ -67,12 +79,13 @@ export async function viewTenants(zk: ZooKeeper, options: TenantsViewOptions): P
   const { hosts, timeoutMs } = options;
   // Fails before any session is opened for a caller who is not the superuser.
   await readReport(zk, timeoutMs);
-  const { members } = await zk.getConfig({ timeoutMs });
+  const config = await zk.getConfig({ timeoutMs });
+  const { members } = config;
   const seeds = parseConnectString(hosts).hosts.map(formatHost);
   const answers =
     members.length === 0
       ? [await sample(zk, { id: null, address: seeds[0] ?? null }, options)]
-      : await queryMembers(targetsOf(members, seeds, options), seeds, options);
+      : await queryMembers(targetsOf(members, seeds, options), seeds, await isTrusted(zk, config, timeoutMs), options);
   const usageByName = Map.groupBy(
     answers.flatMap(({ tenants }) => tenants),
     ({ name }) => name,
@@ -83,6 +96,15 @@ export async function viewTenants(zk: ZooKeeper, options: TenantsViewOptions): P
     servers,
     problems: servers.flatMap(({ problem }) => problem ?? []),
   };
+}
+
+/**
+ * Whether only the servers and the superuser decide the members' addresses. Any other writer could collect the superuser's
+ * credentials. The servers always store the data version -1, which a client's setData never yields.
+ */
+async function isTrusted(zk: ZooKeeper, { stat }: EnsembleConfig, timeoutMs: number): Promise<boolean> {
+  const { acl } = await zk.getACL(CONFIG_PATH, { timeoutMs });
+  return stat.version === -1 && acl.every(({ perms }) => (perms & (Perms.WRITE | Perms.ADMIN)) === 0);
 }
 
 function targetsOf(
@@ -109,9 +131,14 @@ function targetsOf(
 async function queryMembers(
   targets: readonly Target[],
   seeds: readonly string[],
+  areTargetsTrusted: boolean,
   options: TenantsViewOptions,
 ): Promise<Answer[]> {
-  const answers = await Promise.all(targets.map((target) => queryServer(target, options)));
+  const query = async (target: Target): Promise<Answer> =>
+    areTargetsTrusted || target.address === null || seeds.includes(target.address)
+      ? queryServer(target, options)
+      : failure(target, "no answer", NOT_TRUSTED);
+  const answers = await Promise.all(targets.map(query));
   if (answers.every(({ server }) => server.state !== "no answer")) return answers;
   const otherSeeds = seeds.filter((seed) => !targets.some(({ address }) => address === seed));
   const others = await Promise.all(otherSeeds.map((address) => queryServer({ id: null, address }, options)));

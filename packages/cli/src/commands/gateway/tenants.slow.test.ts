@@ -6,12 +6,13 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest, type RequestOptions } from "node:https";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { type ClientOptions, CreateMode, connect } from "@vivarium/client";
 import { digestId } from "@vivarium/client/internal";
-import { formatTenant, TENANTS_PATH } from "@vivarium/core/protocol";
+import { CONFIG_PATH, formatTenant, OPEN_ACL_UNSAFE, TENANTS_PATH } from "@vivarium/core/protocol";
 import { collectLogs } from "@vivarium/core/runtime";
 import { type GatewayOptions, openGateway } from "@vivarium/gateway";
 import type { Responses } from "@vivarium/gateway/responses";
@@ -150,6 +151,39 @@ test("both kinds of gateway sum the usage of all servers for the superuser, and 
   const expected = { requests: 2, isComplete: false, missing: [down] };
   const summaries = await Promise.all(ports.map((port) => summaryAt(port, basic("root"))));
   assert.deepEqual(summaries, [expected, expected, expected]);
+});
+
+test("a membership that another client can have written does not direct the superuser's password", async (t) => {
+  const { servers, hosts, connectAs } = await startEnsemble(t, { size: 3 });
+  const embedded = servers[0]?.httpPort;
+  const standalone = await standaloneGateway(t, { connectString: hosts.slice(0, 2).join() });
+  const missingAt = async (port: number | undefined) => (await summaryAt(port, basic("root"))).missing;
+  await using root = await connectAs("root", hosts[0]);
+  const { acl } = await root.getACL(CONFIG_PATH);
+  await root.setACL(CONFIG_PATH, OPEN_ACL_UNSAFE);
+  await waitForFollowers();
+  assert.deepEqual([await missingAt(embedded), await missingAt(standalone)], [[2, 3], [3]]);
+
+  let connections = 0;
+  const listener = createServer((socket) => {
+    connections++;
+    socket.destroy();
+  }).listen(0, "127.0.0.1");
+  t.after(() => listener.close());
+  await once(listener, "listening");
+  await using eve = await connectAs("eve");
+  const { config } = await eve.getConfig();
+  const address = `127.0.0.1:${(listener.address() as AddressInfo).port}`;
+  await eve.setData(CONFIG_PATH, config.replace(hosts[2] ?? "", address));
+  await root.setACL(CONFIG_PATH, acl);
+  await waitForFollowers();
+  assert.deepEqual([await missingAt(embedded), await missingAt(standalone), connections], [[2, 3], [3], 0]);
+  assert.match((await tenantsAt(standalone, basic("root"))).problems.join(), /Server 3 .* connect string/);
+
+  async function waitForFollowers() {
+    await using other = await connectAs("root", hosts[1]);
+    await other.sync("/");
+  }
 });
 
 test("with TLS only, a password counts on all servers, and a certificate on the gateway's own", async (t) => {
