@@ -2,9 +2,10 @@
 // in both orders, and each side must see the other's group members and services. The servers reap containers
 // quickly, and every recipe is used again after an idle period.
 
+import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "@vivarium/test-support/processes";
-import { connect } from "../../../packages/client/src/index.ts";
+import { connect, text } from "../../../packages/client/src/index.ts";
 import * as recipes from "../../../packages/recipes/src/index.ts";
 import { recipePartners } from "../clients.mjs";
 import { sleep } from "../lib/src/net.ts";
@@ -176,4 +177,25 @@ for (const [format, { prepare, command }] of Object.entries(recipePartners)) {
       }
     });
   }
+}
+
+// Apache checks each operation of a multi against a byte limit, and so refuses the claim of a large abandoned item.
+if (against.includes("apache")) {
+  test("an item that Apache's byte limit keeps from being locked does not block the others", async () => {
+    await using server = await servers.apache({ properties: { "zookeeper.enforceQuota": true } });
+    await using zk = await connect(server.hostPort);
+    const open = (client) => new recipes.PriorityQueue(client, "/team/jobs", { codec: text, format: "kazoo" });
+    const values = ["x".repeat(600_000), "small"];
+    for (const value of values) await open(zk).put(value, { priority: 1 });
+    const entries = "/team/jobs/entries";
+    const [first] = (await zk.getChildren(entries)).children.sort();
+    // An odd version marks an entry as abandoned.
+    await zk.setData(`${entries}/${first}`, values[0]);
+    const limits = `count=-1,bytes=-1=;byteHardLimit=${values.join("").length + 1000}`;
+    await zk.create("/zookeeper/quota/team/zookeeper_limits", limits, { makeParents: true });
+    await zk.create("/zookeeper/quota/team/zookeeper_stats", "count=0,bytes=0");
+    const item = await open(zk).take({ timeoutMs: 60_000 });
+    assert.equal(item.value.length, "small".length);
+    await item.done();
+  });
 }

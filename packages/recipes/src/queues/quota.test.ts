@@ -245,6 +245,32 @@ for (const [name, open] of Object.entries(KINDS)) {
   }
 }
 
+for (const znodes of [11, 12, 13]) {
+  recipeTest(
+    `many workers drain the small shards that many producers have filled up to ${znodes} nodes`,
+    async (context) => {
+      await createTenant(context, { znodes });
+      const queues: ShardedQueue<string>[] = [];
+      for (let i = 0; i < 5; i++)
+        queues.push(new ShardedQueue(await context.connect(), PATH, { codec: text, onError, shardItems: 2 }));
+      const values: string[] = [];
+      for (let round = 0; round < 10; round++) {
+        const puts = queues.map(async (queue, i) => {
+          await queue.put(`${round}-${i}`);
+          values.push(`${round}-${i}`);
+        });
+        await context.server.advanceUntil(Promise.allSettled(puts));
+      }
+      assert.ok(values.length > 0 && values.length < znodes);
+      const workers = queues.map((queue) => startWorker(context, queue));
+      await context.advance(30_000);
+      for (const worker of workers) await worker.stop();
+      assert.deepEqual(workers.flatMap(({ jobs }) => jobs).sort(), values.sort());
+    },
+    { settings: { "DigestAuthenticationProvider.superDigest": superDigest } },
+  );
+}
+
 for (const name of ["Queue", "DelayQueue"] as const) {
   recipeTest(
     `${name}: with its locks and markers outside the quota, a queue that exceeds it drains`,
@@ -313,7 +339,7 @@ recipeTest(
     const worker = startWorker(context, queue);
     await advance(5000);
     await worker.stop();
-    assert.equal(await queue.size(), 0);
+    assert.deepEqual([worker.jobs.map(({ length }) => length).sort(), await queue.size()], [[5, 600_000], 0]);
   },
   ENFORCED,
 );
