@@ -8,6 +8,7 @@ export type { JavaClient } from "./java-client.ts";
 export { readLines } from "./language/read-lines.ts";
 export { quoted } from "./language/tokens.ts";
 export { flagName } from "./language/usage.ts";
+export { enforcesQuotas } from "./quota-enforcement.ts";
 export { runShell } from "./run-shell.ts";
 export { type RestoreSource, requireSameEnsemble } from "./tree-sync/same-ensemble.ts";
 export { type StoredTreeOptions, storedSource, storedTreeText } from "./tree-sync/stored-tree.ts";

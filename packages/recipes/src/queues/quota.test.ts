@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { QuotaExceededError, text, type ZooKeeper } from "@vivarium/client";
-import { formatTenant, TENANTS_PATH, type TenantLimits } from "@vivarium/core/protocol";
 import {
   type BaseQueue,
   DelayQueue,
@@ -206,15 +205,16 @@ for (const [name, open] of Object.entries(KINDS)) {
   );
 }
 
+const TENANTS_PATH = "/zookeeper/tenants";
 const SUPERUSER = "super:secret";
 const superDigest = `super:${createHash("sha1").update(SUPERUSER).digest("base64")}`;
 
 /** Makes /team a tenant of which every client is a member. */
-async function createTenant({ connect }: TestContext, limits: TenantLimits): Promise<void> {
+async function createTenant({ connect }: TestContext, limits: { znodes?: number; bytes?: number }): Promise<void> {
   const admin = await connect();
   await admin.addAuth("digest", SUPERUSER);
   const members = [{ scheme: "ip", id: "0.0.0.0/0" }];
-  const definition = formatTenant({ name: "team", path: "/team", members, limits, isRemoved: false });
+  const definition = JSON.stringify({ version: 1, path: "/team", members, limits, isRemoved: false });
   await admin.multi().create("/team").create(TENANTS_PATH).create(`${TENANTS_PATH}/team`, definition).commit();
 }
 

@@ -3,7 +3,7 @@
 import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { escapeControls } from "@vivarium/core/base";
 import { parentOf, QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack, UNLIMITED } from "@vivarium/core/protocol";
-import { enforcesQuotas } from "../../quota-enforcement.ts";
+import { enforcesQuotas } from "../../shell/index.ts";
 import { type Finding, plural } from "./finding.ts";
 import { walkTree } from "./walk-tree.ts";
 

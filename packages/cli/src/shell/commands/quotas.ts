@@ -1,7 +1,7 @@
 import { CreateMode, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack, UNLIMITED } from "@vivarium/core/protocol";
-import { enforcesQuotas } from "../../quota-enforcement.ts";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
+import { enforcesQuotas } from "../quota-enforcement.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
 import { booleanFlag, integer, path, required, valueFlag } from "./parameters.ts";
