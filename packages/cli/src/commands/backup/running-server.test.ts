@@ -5,7 +5,7 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { type TestContext, test } from "node:test";
-import { acl, CreateMode, connect } from "@vivarium/client";
+import { acl, CreateMode, connect, digestACL } from "@vivarium/client";
 import { makeZxid } from "@vivarium/core/protocol";
 import { NodeClock, silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
@@ -336,6 +336,19 @@ for (const [tool, prepare] of Object.entries(restorers)) {
       assert.deepEqual([forced.code, await zk.exists(newest)], [0, null]);
     });
   }
+
+  test(`${tool} reports missing permissions, not another ensemble, if it cannot read the subtree`, async (t) => {
+    const fixture = await start(t);
+    const { zk, hosts, entries } = fixture;
+    await zk.deleteSubtree("/other");
+    const restore = await prepare(fixture);
+    for (const path of entries) await zk.delete(path);
+    await zk.setACL("/log", [digestACL("bob", "secret")]);
+    const { code, err } = await restore("/log", hosts, "--allow-partial");
+    assert.equal(code, 1);
+    assert.match(err, /permission.*\/log/i);
+    assert.doesNotMatch(err, /different ensemble/);
+  });
 
   test(`${tool} refuses the files of an ensemble that was restored from this one`, async (t) => {
     const original = await start(t);

@@ -43,6 +43,8 @@ export async function requireSameEnsemble(shell: Shell, { name, subtree, zxid, t
   for await (const tree of trees) {
     for (const landmark of await landmarksOf(tree, subtree)) if (await hasLandmark(shell, landmark)) return;
   }
+  // A client that cannot read the subtree gets NOAUTH, because --another-ensemble would not help it.
+  await zk.exists(subtree, { signal });
   throw refusal(
     `none of its oldest nodes is readable on ${connection.hosts} with the same creation zxid and time. They may also all have been deleted`,
   );
