@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { NoNodeError, NotEmptyError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT } from "@vivarium/client/internal";
-import { escapeControls } from "@vivarium/core/base";
+import { BadVersionError, NoNodeError, NotEmptyError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
+import { paced } from "@vivarium/client/internal";
+import { batches, escapeControls } from "@vivarium/core/base";
 import type { Tenant } from "@vivarium/core/protocol";
 import type { CommandLine } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
@@ -22,6 +22,7 @@ import {
 } from "./tenant-store.ts";
 
 const POLL_MS = 100;
+const BATCH_LIMITS = { maxItems: 500, maxBytes: 64 * 1024, bytesOf: (path: string) => Buffer.byteLength(path) };
 
 /** `vivarium tenant remove`. Each step leaves a state from which the same command continues. */
 export function planRemove(line: CommandLine): TenantAction {
@@ -108,17 +109,43 @@ async function ephemeralsAmong(
   return ephemerals;
 }
 
-/** Deletes the subtree, unless the tenant has been added again since it had `version`. */
-async function deleteData({ zk, terminal }: TenantContext, { tenant, version }: StoredTenant): Promise<void> {
+/** Deletes the subtree. Every transaction checks `version`, so that a tenant that is added again keeps its data. */
+async function deleteData(context: TenantContext, { tenant, version }: StoredTenant): Promise<void> {
   const { name, path } = tenant;
+  const zk = paced(context.zk);
+  const guarded = () => zk.multi().check(definitionPath(name), { version });
   try {
-    await zk.multi().check(definitionPath(name), { version }).deleteSubtree(path).commit();
+    await guarded().deleteSubtree(path).commit();
+    return;
   } catch (error) {
     if (error instanceof NoNodeError && error.path === path) return;
     // The subtree is too large for one transaction, or the server's extensions are disabled.
     if (!(error instanceof NotEmptyError || error instanceof UnimplementedError)) throw error;
-    await zk.multi().check(definitionPath(name), { version }).commit();
-    terminal.printError(`Deleting ${path} in batches …\n`);
-    await zk.deleteSubtree(path, NO_TIMEOUT);
+  }
+  const progress = new ProgressLine(context.terminal);
+  progress.note(`Deleting ${path} in batches …`);
+  while ((await zk.exists(path)) !== null) {
+    try {
+      const subtree = walk(zk, path, { progress, signal: new AbortController().signal });
+      const paths = await Array.fromAsync(subtree, (node) => node.path);
+      let deleted = 0;
+      for (const batch of batches(paths.toReversed(), BATCH_LIMITS)) {
+        const transaction = guarded();
+        for (const node of batch) transaction.delete(node);
+        await transaction.commit();
+        deleted += batch.length;
+        progress.count(deleted, "nodes deleted", paths.length);
+      }
+    } catch (error) {
+      if ((error instanceof BadVersionError || error instanceof NoNodeError) && error.path === definitionPath(name)) {
+        throw new TenantRefusedError(
+          `another command added or removed ${name} meanwhile, so this one stopped. Part of ${path} may be deleted; check vivarium tenant list.`,
+        );
+      }
+      // The subtree has changed since it was listed, for example because an empty container was deleted.
+      if (!(error instanceof NoNodeError || error instanceof NotEmptyError)) throw error;
+    } finally {
+      progress.clear();
+    }
   }
 }

@@ -43,8 +43,9 @@ export function planSet(line: CommandLine): TenantAction {
     const nowMs = Date.now();
     let members = endMembers(tenant.members, removed, { nowMs, graceMs: graceMs ?? 0 });
     if (generated !== undefined) {
-      const old = [{ scheme: "digest", id: name }];
-      members = [...endMembers(members, old, { nowMs, graceMs: graceMs ?? ROTATION_GRACE_MS }), generated.member];
+      const old = { scheme: "digest", id: name };
+      checkRotation(members, old);
+      members = [...endMembers(members, [old], { nowMs, graceMs: graceMs ?? ROTATION_GRACE_MS }), generated.member];
     }
     members = [...members.filter((member) => !added.some((other) => isNamedBy(member, other))), ...added];
     if (removed.length > 0 && members.every(({ untilMs }) => untilMs !== undefined)) {
@@ -72,6 +73,17 @@ export function planSet(line: CommandLine): TenantAction {
     );
     return ExitCode.couldNotCheck;
   };
+}
+
+/** Refuses a rotation that would replace no password, although the tenant has one under another user name. */
+function checkRotation(members: readonly TenantMember[], old: TenantMember): void {
+  const passwords = members.filter(({ scheme, untilMs }) => scheme === "digest" && untilMs === undefined);
+  const [first] = passwords;
+  if (first === undefined || passwords.some((member) => isNamedBy(member, old))) return;
+  const { id } = describeMember(first);
+  throw new TenantRefusedError(
+    `--rotate replaces only the password of digest:${old.id}, so ${id} would stay valid. Nothing was changed; to replace it, add --remove-member ${id} and a --grace period.`,
+  );
 }
 
 /** Ends the memberships that `patterns` name after the grace period, unless they end earlier. Drops those that have ended. */

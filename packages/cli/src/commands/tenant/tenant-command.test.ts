@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { CREATOR_ALL_ACL, CreateMode, digestACL, NoAuthError, QuotaExceededError } from "@vivarium/client";
-import { parseTenant, TENANTS_PATH } from "@vivarium/core/protocol";
+import { formatTenant, parseTenant, TENANTS_PATH } from "@vivarium/core/protocol";
 import { createTempDirectory } from "@vivarium/test-support";
 import { TestServer } from "@vivarium/testkit";
 import { runShellScript } from "../../shell/testing/run-script.ts";
@@ -26,8 +26,8 @@ async function setUp(t: TestContext, settings: Record<string, string> = {}, algo
   writeFileSync(authFile, "super:admin\n");
   const connectAs = (auth: string) => server.connect({ auth: [{ scheme: "digest", auth }], renewSession: false });
   const admin = await connectAs("super:admin");
-  const run = async (line: string, options = ["--server", server.connectString, "--auth-file", authFile]) => {
-    const terminal = new FakeTerminal();
+  const asAdmin = ["--server", server.connectString, "--auth-file", authFile];
+  const run = async (line: string, options = asAdmin, terminal = new FakeTerminal()) => {
     const [name = "", ...args] = line.split(" ");
     const code = await cliCommand(name)({ args: [...args, ...options], terminal });
     return { code, out: terminal.printed, err: terminal.errors };
@@ -88,6 +88,7 @@ test("a refusal says what to do, repeats no password and changes nothing", async
   await tenant("add web --path /teams/web");
   await tenant("add old");
   await tenant("remove old");
+  await tenant(`add own --member digest:bob:${hash("sha1", "bob:x", "base64")}`);
   await admin.create("/app", "");
   await admin.create("/lock", "", { mode: CreateMode.EPHEMERAL });
   const anonymous = ["--server", server.connectString];
@@ -120,6 +121,7 @@ test("a refusal says what to do, repeats no password and changes nothing", async
     ["set web --rate 5 --grace 5m", 2, /applies only/],
     ["set web --remove-member digest:web:hunter2", 1, /names no member/],
     ["set web --remove-member digest:web --grace 1h", 1, /without a member/],
+    ["set own --rotate --grace 0", 1, /digest:bob would stay valid.*--remove-member digest:bob/],
     ["set old --rate 1", 1, /was removed/],
     ["set nobody --rate 1", 1, /no tenant nobody/],
     ["remove web --delete-data --release-data", 2, /cannot be used with/],
@@ -132,6 +134,9 @@ test("a refusal says what to do, repeats no password and changes nothing", async
     assert.doesNotMatch(result.err, /hunter2/);
     assert.deepEqual([result.code, result.out, state()], [code, "", before], line);
   }
+  assert.deepEqual((await tenant("set own --rotate --remove-member digest:bob")).members, [
+    { id: "digest:own", until: null },
+  ]);
 });
 
 test("set changes and lifts limits, and replaces members after a grace period", async (t) => {
@@ -235,6 +240,27 @@ test("remove can be repeated while the superuser works in the subtree, or after 
   await admin.deleteSubtree("/web");
   await tenant("remove web --delete-data");
   assert.deepEqual((await tenant("list")).tenants, []);
+});
+
+test("remove --delete-data stops deleting when the tenant is added again", async (t) => {
+  const { admin, run, tenant, stored } = await setUp(t, { recursiveDeleteMaxNodes: "2" });
+  await tenant("add web");
+  await admin.create("/web/a/b/c", "", { makeParents: true });
+  const definition = formatTenant(await stored("web"));
+  let added: Promise<unknown> | undefined;
+  const terminal = new FakeTerminal();
+  const printError = terminal.printError.bind(terminal);
+  terminal.printError = (text) => {
+    added ??= admin.multi().setData(`${TENANTS_PATH}/web`, definition).create("/web/new").commit();
+    printError(text);
+  };
+  const { code, err } = await run("tenant remove web --delete-data", undefined, terminal);
+  await added;
+  assert.notEqual(await admin.exists("/web/new"), null);
+  assert.equal(code, 1);
+  assert.match(err, /in batches.*another command added or removed web/s);
+  await tenant("remove web --delete-data");
+  assert.equal(await admin.exists("/web"), null);
 });
 
 test("acl check agrees with the server inside a tenant", async (t) => {
