@@ -45,7 +45,9 @@ export function planSet(line: CommandLine): TenantAction {
     if (generated !== undefined) {
       const old = { scheme: "digest", id: name };
       checkRotation(members, old);
-      members = [...endMembers(members, [old], { nowMs, graceMs: graceMs ?? ROTATION_GRACE_MS }), generated.member];
+      // Clients may rely on the grace period of an earlier rotation, so the default must not shorten it.
+      const ending = members.filter((it) => isNamedBy(it, old) && (graceMs !== undefined || it.untilMs === undefined));
+      members = [...endMembers(members, ending, { nowMs, graceMs: graceMs ?? ROTATION_GRACE_MS }), generated.member];
     }
     members = [...members.filter((member) => !added.some((other) => isNamedBy(member, other))), ...added];
     if (removed.length > 0 && members.every(({ untilMs }) => untilMs !== undefined)) {

@@ -181,6 +181,17 @@ test("both passwords work after a rotation, also for private nodes, until the ol
   for (const zk of [first, second]) await assert.rejects(zk.getData("/web"), NoAuthError);
 });
 
+test("a second rotation shortens an earlier grace period only with --grace", async (t) => {
+  const { tenant, stored } = await setUp(t);
+  await tenant("add web");
+  await tenant("set web --rotate --grace 1d");
+  await tenant("set web --rotate");
+  const hoursLeft = (await stored("web")).members.map(
+    ({ untilMs }) => untilMs && Math.round((untilMs - Date.now()) / HOUR_MS),
+  );
+  assert.deepEqual(hoursLeft, [24, 1, undefined]);
+});
+
 for (const [drop, isApplied] of [
   ["dropNextReply", true],
   ["dropNextRequest", false],
