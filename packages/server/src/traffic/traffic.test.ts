@@ -392,6 +392,24 @@ for (const { title, connections, window, request, cost } of [
   });
 }
 
+test("delayed writes are released in batches, which share an fsync, and keep their rate", async () => {
+  const { client, clock } = await start("rateLimit.r=500");
+  const writers = [];
+  for (let at = 0; at < 10; at++) writers.push(await client());
+  await writers[0]?.call(multi(...new Array(500).fill({ type: OpCode.check, path: "/", version: -1 })));
+  const replyTimesMs: number[] = [];
+  for (const writer of writers) {
+    writer.onPacket = () => {
+      replyTimesMs.push(clock.monotonicMs());
+      writer.send(setData("/", ""));
+    };
+    writer.send(setData("/", ""));
+  }
+  await clock.run(400);
+  assert.ok(replyTimesMs.length >= 200, `${replyTimesMs.length} writes`);
+  assert.ok(new Set(replyTimesMs).size <= 41, `${new Set(replyTimesMs).size} batches`);
+});
+
 test("the pauses after refusals delay a ping by at most a quarter of the session timeout, and end with the flood", async () => {
   const { client, clock } = await start("rateLimit.r=10");
   const flooders = [];

@@ -18,6 +18,8 @@ const exempt = new Set<number>([OpCode.ping, OpCode.closeSession, OpCode.setWatc
 const SHARE_OF_TIMEOUT = 1 / 4;
 /** The longest delay of a request in a session with a long timeout. */
 const MAX_WAIT_MS = 2000;
+/** Pauses end at multiples of this time. Evenly spaced writes would each need their own fsync and packets, at all clients' cost. */
+const PAUSE_STEP_MS = 10;
 /** A tenant is charged one more request for each time that a request or a reply has this size. */
 const BYTES_PER_REQUEST = 4096;
 
@@ -199,7 +201,7 @@ export class RateLimits {
   /** Pauses a connection, or extends its pause. */
   #pause(connection: ClientConnection, pauseMs: number, nowMs: number): void {
     const current = this.#pauses.get(connection);
-    const endMs = nowMs + pauseMs;
+    const endMs = Math.ceil((nowMs + pauseMs) / PAUSE_STEP_MS) * PAUSE_STEP_MS;
     if (current !== undefined && current.endMs >= endMs) return;
     current?.timer.cancel();
     const { readControl } = connection.receiveBuffer;
@@ -213,7 +215,7 @@ export class RateLimits {
       readControl.clear(PauseReason.rate);
       this.#host.listener.postpone(connection);
     };
-    const timer = this.#host.clock.setTimer(Math.ceil(pauseMs), unpause, { background: true });
+    const timer = this.#host.clock.setTimer(Math.ceil(endMs - nowMs), unpause, { background: true });
     this.#pauses.set(connection, { timer, endMs });
   }
 }
