@@ -448,6 +448,17 @@ for (const [title, request] of [
   });
 }
 
+test("a reply of several megabytes costs a second's allowance for each", async () => {
+  const { client, clock, superuser } = await startWithTenants({ rate: 10 });
+  await superuser.call(setData("/a", "x".repeat(1_000_000)));
+  const member = await client("a:pw");
+  const reads = new Array(8).fill({ type: OpCode.getData, path: "/a", watch: false });
+  await member.call({ ...multi(...reads), type: OpCode.multiRead });
+  await clock.run(2500);
+  const other = await client("a:pw");
+  assert.equal((await other.call(exists("/a"))).err, ErrorCode.THROTTLEDOP);
+});
+
 for (const settings of ["", "extensionsEnabled=false"]) {
   test(`only the superuser reads the report of tenants, which no real node hides (${settings || "defaults"})`, async () => {
     const { client, superuser, report } = await startWithTenants({ rate: 3, znodes: 9 }, settings, {

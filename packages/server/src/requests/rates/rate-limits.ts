@@ -222,11 +222,12 @@ export class RateLimits {
 
 /**
  * What a tenant is charged for the size of a request or a reply. With the request itself, that is at most one second's
- * allowance. Otherwise one megabyte at a rate of 10 would have all members refused for 23 seconds.
+ * allowance per MiB. Otherwise one megabyte at a rate of 10 would have all members refused for 23 seconds.
  */
 function countForSize({ rate }: Charge, sizeBytes: number): number {
   const count = Math.floor(sizeBytes / BYTES_PER_REQUEST);
-  return rate === undefined ? count : Math.min(count, rate.rule.perSecond - 1);
+  const mebibytes = Math.max(1, Math.round(sizeBytes / 2 ** 20));
+  return rate === undefined ? count : Math.min(count, mebibytes * rate.rule.perSecond - 1);
 }
 
 function rateOf({ name, path, limits }: Tenant): Rate | undefined {
