@@ -82,7 +82,7 @@ function checkServers({ servers, problems }: TenantsView, { terminal }: TenantCo
     throw new TenantRefusedError(`${unsupported.join(" ")} Nothing was changed; upgrade every server first.`);
   if (problems.length > 0 && !ignoresSilent) {
     throw new TenantRefusedError(
-      `${problems.join(" ")} A server that runs Apache ZooKeeper or Vivarium 1.0 cannot enforce tenants, so nothing was changed. Start the server, or add --ignore members if you know that it runs a later version.`,
+      `${problems.join(" ")} A server that runs Apache ZooKeeper or Vivarium 1.0 cannot enforce tenants, so nothing was changed. Start the server and name it in --server, or add --ignore members if you know that it runs a later version.`,
     );
   }
   for (const problem of problems) terminal.printError(`${problem} Its version was not checked.\n`);
