@@ -349,8 +349,14 @@ export class Servers {
     { admin, authorization, caller }: AdminAccess,
     problems: string[],
   ): Promise<ReadonlyMap<string, readonly string[]>> {
-    const isHidden = (path: string) => path.includes("(hidden ");
-    if (!listed.values().some((paths) => paths.some(isHidden))) return listed;
+    const isHidden = (path: string) => /(?:^|\/)\(hidden \d{1,10}\)$/.test(path);
+    // The admin command's own placeholders have no parent path.
+    const isInTenant = (path: string) => path.startsWith("/") && isHidden(path);
+    if (!listed.values().some((paths) => paths.some(isInTenant))) return listed;
+    if (!admin.protectsCredentials(this.#options.tls !== undefined)) {
+      problems.push("The names of tenants' ephemeral nodes are hidden, because --admin is not an https URL.");
+      return listed;
+    }
     const limits = { timeoutMs: TIMEOUT_MS, maxResponseBytes: this.#options.maxResponseBytes ?? MAX_RESPONSE_BYTES };
     try {
       const response = await admin.run({ method: "GET", command: "dump", query: {}, authorization, caller, limits });
