@@ -4,7 +4,7 @@ import { DEFAULT_EPOCH_INCREMENT, MIN_SNAP_RETAIN_COUNT } from "@vivarium/server
 import type { Command } from "commander";
 import { type CommandLine, commandPath, parseCommandLine } from "./command-line.ts";
 import { createProgram } from "./definitions/program.ts";
-import { identityOptions } from "./definitions/shared-options.ts";
+import { explicitAuthFileOption, identityOptions } from "./definitions/shared-options.ts";
 import { flagName, identityFlags } from "./shell/index.ts";
 import { FakeTerminal } from "./testing/fake-terminal.ts";
 
@@ -98,8 +98,8 @@ test("the help of every command has an example and exit codes", () => {
 
 test("constants that are duplicated in definitions/ to avoid imports match the originals", () => {
   assert.deepEqual(
-    identityOptions().map((option) => option.name()),
-    Object.keys(identityFlags).map((name) => flagName(name)),
+    new Set([...identityOptions(), explicitAuthFileOption()].map((option) => option.name())),
+    new Set(Object.keys(identityFlags).map((name) => flagName(name))),
   );
   assert.equal(commandLineOf("recover", "zoo.cfg").number("epoch-increment"), DEFAULT_EPOCH_INCREMENT);
   assert.equal(

@@ -47,7 +47,7 @@ test("invalid arguments exit with code 2 and an explanation", async () => {
     ["restore", [], /missing required argument 'folder'/],
     ["restore", ["x"], /no destination/],
     ["restore", ["x", "--subtree", "/a"], /--subtree PATH and --server HOSTS must be used together/],
-    ["restore", ["x", "--to", "y", "--at", "noon"], /--at noon: expected a time/],
+    ["restore", ["x", "--to", "y", "--at", "noon"], /invalid point in time "noon": expected a zxid/],
   ] as const) {
     const { code, err } = await run(command, ...args);
     assert.equal(code, 2, err);
