@@ -87,7 +87,10 @@ async function tokenOf({ tokenFile }: IdentityOptions) {
 
 async function digestOf({ authFile }: IdentityOptions) {
   if (authFile === undefined) return [];
-  const auth = firstLine(await readText(authFile));
+  const text = await readText(authFile).catch((error: Error) => {
+    throw new ShellUsageError(`--auth-file: ${error.message}`);
+  });
+  const auth = firstLine(text);
   if (auth === "") throw new ShellUsageError(`--auth-file: the first line of ${authFile} must be USER:PASSWORD.`);
   return [{ scheme: "digest", auth }];
 }
