@@ -9,16 +9,10 @@ const DumpResponse = z.object({
   expiry_time_to_session_ids: z.record(z.string(), z.array(SessionId)),
   session_id_to_ephemeral_paths: PathsBySession,
 });
-/** The admin server in the gateway's own process returns lazy entries instead of JSON. */
-const InProcessDump = z.object({
-  session_id_to_ephemeral_paths: z.object({
-    entries: z.custom<Iterable<[bigint, Iterable<string>]>>((value) => value instanceof Iterator),
-  }),
-});
 const WatchesResponse = z.object({ session_id_to_watched_paths: PathsBySession });
 
 /** Formats a signed decimal ID as the four-letter words do. */
-const toHex = (id: string | number | bigint): string => `0x${BigInt.asUintN(64, BigInt(id)).toString(16)}`;
+const toHex = (id: string | number): string => `0x${BigInt.asUintN(64, BigInt(id)).toString(16)}`;
 
 const toMap = (paths: Record<string, string[]>) =>
   new Map(Object.entries(paths).map(([id, owned]) => [toHex(id), owned]));
@@ -30,13 +24,6 @@ export function readAdminDump(response: unknown): Dump {
   // Only the leader has expiry times.
   const expiring = Object.values(dump.expiry_time_to_session_ids).flat().map(toHex);
   return { sessions: [...expiring, ...ephemerals.keys()], ephemerals };
-}
-
-/** Returns the ephemeral nodes by session, from a remote or an in-process `dump`. @throws ZodError */
-export function readAdminEphemerals(response: unknown): Dump["ephemerals"] {
-  const entries = InProcessDump.safeParse(response).data?.session_id_to_ephemeral_paths.entries;
-  if (entries === undefined) return readAdminDump(response).ephemerals;
-  return new Map(Array.from(entries, ([id, paths]) => [toHex(id), [...paths]]));
 }
 
 /** @throws ZodError */

@@ -76,14 +76,9 @@ export class AdminServer {
     const host = hostOf(client);
     if (host === undefined || !hosts.has(url.hostname) || hosts.size < allClients.length) return undefined;
     const seeds = parseConnectString(connectString).hosts.map((seed) => hostOf(formatHostAndPort(seed)));
-    const mayGetCredentials = [url.hostname, ...seeds].includes(host) && this.protectsCredentials(isTls);
+    const mayGetCredentials = [url.hostname, ...seeds].includes(host) && (!isTls || url.protocol === "https:");
     url.hostname = host;
     return { admin: new AdminServer(url.href), mayGetCredentials };
-  }
-
-  /** Whether credentials are as safe on the way to this admin server as on the gateway's client connections. */
-  protectsCredentials(isTls: boolean): boolean {
-    return !isTls || typeof this.#commands !== "string" || new URL(this.#commands).protocol === "https:";
   }
 
   /**

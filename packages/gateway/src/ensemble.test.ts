@@ -1,10 +1,6 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { acl, CreateMode } from "@vivarium/client";
-import { AdminServer } from "./admin-server.ts";
 import { sessionText } from "./node-json.ts";
 import { Servers } from "./servers.ts";
 import { errorOf, startGateway } from "./testing/gateway-fixture.ts";
@@ -110,24 +106,6 @@ test("a last known member that has stopped keeps the time of its last response",
   const [after] = (await servers.view(zk)).servers;
   assert.deepEqual([before?.state, after?.state], ["standalone", "no answer"]);
   assert.equal(after?.lastContactMs, before?.lastContactMs);
-});
-
-test("a gateway that uses TLS does not send credentials in the clear to look up hidden names", async (t) => {
-  const { server } = await startGateway(t, {}, { time: "real", tls: true });
-  const received: unknown[] = [];
-  await using adminServer = createServer(({ headers }, response) => {
-    received.push(headers.authorization);
-    response.setHeader("connection", "close").end("{}");
-  }).listen(0, "127.0.0.1");
-  await once(adminServer, "listening");
-  const admin = new AdminServer(`http://127.0.0.1:${(adminServer.address() as AddressInfo).port}/commands`);
-  const servers = new Servers({ connectString: server.connectString, tls: server.tls, now: () => 0 });
-  const zk = await server.connect();
-  await zk.create("/(hidden 1)", null, { mode: CreateMode.EPHEMERAL });
-  const caller = { address: "127.0.0.1", security: undefined };
-  const { problems } = await servers.clients(zk, { admin, authorization: `Basic ${btoa("anna:pass")}`, caller });
-  assert.deepEqual(received, []);
-  assert.match(problems.join(), /--admin is not an https URL/);
 });
 
 test("server paths are translated for a chroot, and paths outside it are hidden", () => {

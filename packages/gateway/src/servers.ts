@@ -10,7 +10,7 @@ import {
 } from "@vivarium/client";
 import { parseConnectString, viewMembers } from "@vivarium/client/internal";
 import { parseMembership, type VersionedMembership } from "@vivarium/core/protocol";
-import { readAdminDump, readAdminEphemerals, readAdminWatches } from "./admin-reports.ts";
+import { readAdminDump, readAdminWatches } from "./admin-reports.ts";
 import type { AdminRequest, AdminServer } from "./admin-server.ts";
 import {
   type ConnectedClient,
@@ -322,9 +322,7 @@ export class Servers {
       this.#queryAll(zk, "dump", parseDump, access && { ...access, read: readAdminDump }),
     ]);
     const clients = new Map<string, Client>();
-    const listed = ephemeralsBySession([...dumps.results.values()]);
-    const problems = [...connected.problems, ...dumps.problems];
-    const ephemeralsOf = access === undefined ? listed : await this.#withTenantNames(listed, access, problems);
+    const ephemeralsOf = ephemeralsBySession([...dumps.results.values()]);
     for (const session of [...dumps.results.values()].flatMap(({ sessions }) => sessions)) {
       clients.set(session, {
         ...DISCONNECTED,
@@ -340,37 +338,7 @@ export class Servers {
       }
     }
     const isKnown = connected.results.size + dumps.results.size > 0;
-    return { clients: [...clients.values()], isKnown, problems };
-  }
-
-  /** The four-letter word `dump` hides the names in a tenant's subtree. The admin command shows them to its members. */
-  async #withTenantNames(
-    listed: ReadonlyMap<string, readonly string[]>,
-    { admin, authorization, caller }: AdminAccess,
-    problems: string[],
-  ): Promise<ReadonlyMap<string, readonly string[]>> {
-    const isHidden = (path: string) => /(?:^|\/)\(hidden \d{1,10}\)$/.test(path);
-    // The admin command's own placeholders have no parent path.
-    const isInTenant = (path: string) => path.startsWith("/") && isHidden(path);
-    if (!listed.values().some((paths) => paths.some(isInTenant))) return listed;
-    if (!admin.protectsCredentials(this.#options.tls !== undefined)) {
-      problems.push("The names of tenants' ephemeral nodes are hidden, because --admin is not an https URL.");
-      return listed;
-    }
-    const limits = { timeoutMs: TIMEOUT_MS, maxResponseBytes: this.#options.maxResponseBytes ?? MAX_RESPONSE_BYTES };
-    try {
-      const response = await admin.run({ method: "GET", command: "dump", query: {}, authorization, caller, limits });
-      const ephemerals = readAdminEphemerals(response);
-      return new Map(
-        listed.entries().map(([session, paths]) => {
-          const named = new Set([...paths, ...(ephemerals.get(session) ?? [])].filter((path) => !isHidden(path)));
-          return [session, named.size < paths.length ? paths : [...named]];
-        }),
-      );
-    } catch (error) {
-      problems.push(`The names of tenants' ephemeral nodes are hidden: ${(error as Error).message}`);
-      return listed;
-    }
+    return { clients: [...clients.values()], isKnown, problems: [...connected.problems, ...dumps.problems] };
   }
 
   #sendFourLetterWord(

@@ -1,9 +1,9 @@
+import { escapeControls } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/index.ts";
 import type { Session } from "../sessions/index.ts";
 import type { FourLetterWordContext } from "./context.ts";
-import { pathPrinter } from "./path-printer.ts";
 
 const MAX_HIGH_COUNTERS = 20;
 
@@ -21,19 +21,18 @@ export function* dump({ server }: FourLetterWordContext): Generator<string, void
   const sets = global.expirySets(server.nowMs);
   if (sets === null) yield* globalSessions(tree.sessions);
   else yield* expirySets(server.clock, isMixed ? "Global Session" : "Session", sets, nameOf);
-  const print = pathPrinter(tree.tenants);
   const owners = [...tree.owned.sessions()];
   yield `ephemeral nodes dump:\nSessions with Ephemerals (${owners.length}):\n`;
   for (const owner of owners) {
     yield `0x${sessionHex(owner)}:\n`;
-    for (const path of tree.copyEphemerals(owner)) yield `\t${print(path)}\n`;
+    for (const path of tree.copyEphemerals(owner)) yield `\t${escapeControls(path)}\n`;
   }
   yield "Connections dump:\n";
   yield* expirySets(server.clock, "Connections", listener.expirySets(), describe);
   const highCounters = tree.highCounters.top(MAX_HIGH_COUNTERS);
   if (highCounters.length > 0) yield "High counters dump:\n";
   for (const { sequence, version, aversion, path } of highCounters) {
-    yield `sequence=${sequence} version=${version} aversion=${aversion} path=${print(path)}\n`;
+    yield `sequence=${sequence} version=${version} aversion=${aversion} path=${escapeControls(path)}\n`;
   }
 }
 

@@ -1,10 +1,10 @@
 /** The `wchs`, `wchc` and `wchp` commands. As in Apache ZooKeeper, they report data watches only. */
 
+import { escapeControls } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
 import { ClientConnection } from "../connections/index.ts";
 import type { Watcher } from "../tree/index.ts";
 import type { FourLetterWordContext } from "./context.ts";
-import { pathPrinter } from "./path-printer.ts";
 
 export function watchSummary({ server }: FourLetterWordContext): string {
   if (server === null) return "";
@@ -13,21 +13,17 @@ export function watchSummary({ server }: FourLetterWordContext): string {
 }
 
 export function* watchesByPath({ server }: FourLetterWordContext): Generator<string, void, void> {
-  if (server === null) return;
-  const print = pathPrinter(server.tree.tenants);
-  for (const [path, watchers] of server.tree.watches.data.byPath()) {
-    yield `${print(path)}\n`;
+  for (const [path, watchers] of server?.tree.watches.data.byPath() ?? []) {
+    yield `${escapeControls(path)}\n`;
     for (const watcher of watchers) yield `\t0x${sessionOf(watcher)}\n`;
   }
   yield "\n";
 }
 
 export function* watchesBySession({ server }: FourLetterWordContext): Generator<string, void, void> {
-  if (server === null) return;
-  const print = pathPrinter(server.tree.tenants);
-  for (const [watcher, paths] of server.tree.watches.data.byWatcher()) {
+  for (const [watcher, paths] of server?.tree.watches.data.byWatcher() ?? []) {
     yield `0x${sessionOf(watcher)}\n`;
-    for (const path of paths) yield `\t${print(path)}\n`;
+    for (const path of paths) yield `\t${escapeControls(path)}\n`;
   }
   yield "\n";
 }

@@ -15,7 +15,6 @@ import {
   OpCode,
   Perms,
   ROLES_PATH,
-  raiseSequenceName,
   SetWatches,
   TENANTS_PATH,
   WatchReplayStatus,
@@ -114,20 +113,6 @@ test("the public number of watches does not show whether an outsider has restore
   await other.call(raw(OpCode.setWatches, encode(SetWatches, lists)));
   assert.match(await bed.fourLetterWord("mntr"), /zk_watch_count\t4\n/);
   assert.deepEqual(eventPaths(other), []);
-});
-
-test("four-letter words hide the names in a subtree", async () => {
-  const { bed, web } = await setup();
-  await outcomes(web, create("/web/secret", { mode: CreateMode.EPHEMERAL }), exists("/web/secret", true));
-  await outcomes(web, create("/public", { mode: CreateMode.EPHEMERAL }), exists("/public", true));
-  // This name raises the parent's counter so far that `dump` lists the parent.
-  await outcomes(web, create("/web/secret-queue"), create(`/web/secret-queue/${raiseSequenceName(2e9)}`));
-  for (const word of ["dump", "wchc", "wchp"]) {
-    const response = await bed.fourLetterWord(word);
-    assert.doesNotMatch(response, /secret/);
-    assert.match(response, /\/web\/\(hidden 1\)\n/);
-    assert.match(response, /\/public\n/);
-  }
 });
 
 test("only the superuser reads, watches or changes the definitions, whatever their ACLs say", async () => {
