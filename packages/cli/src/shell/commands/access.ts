@@ -131,7 +131,12 @@ async function* setAclOfSubtree(shell: Shell, root: string, acl: ACL[], version:
     return failures;
   };
   const nodes = walk(zk, root, { signal, progress: shell.progress, listsAfter: (path) => pending.get(path) });
-  for await (const failures of mapExisting(nodes, setDescendant)) yield* failures;
+  try {
+    for await (const failures of mapExisting(nodes, setDescendant)) yield* failures;
+  } finally {
+    // Otherwise throttled changes would take effect after the failure was reported.
+    await Promise.allSettled(pending.values());
+  }
 }
 
 const addauth = command({

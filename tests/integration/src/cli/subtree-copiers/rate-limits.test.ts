@@ -103,6 +103,15 @@ test("setAcl -R lists a node only after its throttled change has made it readabl
     assert.deepEqual(server.node(`/app/a${branch}/leaf`)?.acl, [acl("world", "anyone", "ra")]);
 });
 
+test("setAcl -R reports a failure only when none of its throttled changes is still waiting", async (t) => {
+  const { server, finish, shell } = await start(t, "10 writes");
+  await shell("setAcl /app/a/n0 world:anyone:c");
+  const { code } = await finish(runShellScript(server, ["setAcl -R /app/a world:anyone:ra"]));
+  assert.equal(code, 1);
+  for (const branch of branches.slice(1))
+    assert.deepEqual(server.node(`/app/a${branch}`)?.acl, [acl("world", "anyone", "ra")], branch);
+});
+
 test("an import makes pipelined changes in the order in which they depend on each other", async (t) => {
   const { shell, sizeOf } = await start(t, "10 writes");
   await using folder = await mkdtempDisposable(join(tmpdir(), "vivarium-rate-"));
