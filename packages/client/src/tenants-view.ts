@@ -66,7 +66,7 @@ interface Answer {
   readonly tenants: readonly TenantView[];
 }
 
-const NOT_TRUSTED = `was not asked, because the ACL of ${CONFIG_PATH} allows writes or a client has set its data; check the address, and add it to the connect string`;
+const NOT_TRUSTED = `was not asked, because a client other than the superuser may have written ${CONFIG_PATH}; check the address, and add it to the connect string`;
 
 const clock = new NodeClock();
 
@@ -78,14 +78,14 @@ const clock = new NodeClock();
 export async function viewTenants(zk: ZooKeeper, options: TenantsViewOptions): Promise<TenantsView> {
   const { hosts, timeoutMs } = options;
   // Fails before any session is opened for a caller who is not the superuser.
-  await readReport(zk, timeoutMs);
+  const report = await readReport(zk, timeoutMs);
   const config = await zk.getConfig({ timeoutMs });
   const { members } = config;
   const seeds = parseConnectString(hosts).hosts.map(formatHost);
   const answers =
     members.length === 0
       ? [await sample(zk, { id: null, address: seeds[0] ?? null }, options)]
-      : await queryMembers(targetsOf(members, seeds, options), seeds, await isTrusted(zk, config, timeoutMs), options);
+      : await queryMembers(targetsOf(members, seeds, options), seeds, await isTrusted(zk, config, report, timeoutMs), options);
   const usageByName = Map.groupBy(
     answers.flatMap(({ tenants }) => tenants),
     ({ name }) => name,
@@ -100,9 +100,16 @@ export async function viewTenants(zk: ZooKeeper, options: TenantsViewOptions): P
 
 /**
  * Whether only the servers and the superuser decide the members' addresses. Any other writer could collect the superuser's
- * credentials. The servers always store the data version -1, which a client's setData never yields.
+ * credentials. The servers always store the data version -1, which a client's setData never yields. A server without
+ * a report does not say whether it skips ACLs.
  */
-async function isTrusted(zk: ZooKeeper, { stat }: EnsembleConfig, timeoutMs: number): Promise<boolean> {
+async function isTrusted(
+  zk: ZooKeeper,
+  { stat }: EnsembleConfig,
+  report: TenantReport | undefined,
+  timeoutMs: number,
+): Promise<boolean> {
+  if (report === undefined || report.isReconfigOpen) return false;
   const { acl } = await zk.getACL(CONFIG_PATH, { timeoutMs });
   return stat.version === -1 && acl.every(({ perms }) => (perms & (Perms.WRITE | Perms.ADMIN)) === 0);
 }

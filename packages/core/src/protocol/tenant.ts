@@ -60,6 +60,8 @@ export interface TenantUsage {
 export interface TenantReport {
   /** The hash function of this server's digest identities, as Node.js names it, such as "sha1". */
   readonly digestAlgorithm: string;
+  /** Whether this server lets any client change the membership, as it does with `skipACL` and `reconfigEnabled`. */
+  readonly isReconfigOpen: boolean;
   readonly tenants: readonly TenantUsage[];
 }
 

@@ -53,8 +53,14 @@ const TLS_SETTINGS = {
   "X509AuthenticationProvider.superUser": "CN=bob,O=Example,DC=org",
 };
 
+interface EnsembleOptions {
+  readonly size: number;
+  readonly tls?: ClientOptions["tls"];
+  readonly extraSettings?: Record<string, string>;
+}
+
 /** Starts servers with gateways, and the tenant "shop". Its member anna sends one request to each server. */
-async function startEnsemble(t: TestContext, { size, tls }: { size: number; tls?: ClientOptions["tls"] }) {
+async function startEnsemble(t: TestContext, { size, tls, extraSettings }: EnsembleOptions) {
   const ports = await freePorts(3 * size);
   const ids = Array.from({ length: size }, (_, index) => index + 1);
   const hosts = ids.map((id) => `127.0.0.1:${ports[id - 1]}`);
@@ -81,6 +87,7 @@ async function startEnsemble(t: TestContext, { size, tls }: { size: number; tls?
         "token.jwks": join(dataDir, "jwks.json"),
         ...TOKEN_SETTINGS,
         ...(tls && TLS_SETTINGS),
+        ...extraSettings,
         ...(size === 1 ? { clientPort: ports[0] } : Object.fromEntries(lines)),
       };
       writeFileSync(settings["token.jwks"], JSON.stringify({ keys: [issuerKeys.publicKey.export({ format: "jwk" })] }));
@@ -184,6 +191,12 @@ test("a membership that another client can have written does not direct the supe
     await using other = await connectAs("root", hosts[1]);
     await other.sync("/");
   }
+});
+
+test("a membership that any client can reconfigure does not direct the superuser's password", async (t) => {
+  const { hosts } = await startEnsemble(t, { size: 3, extraSettings: { skipACL: "yes", reconfigEnabled: "true" } });
+  const port = await standaloneGateway(t, { connectString: hosts.slice(0, 2).join() });
+  assert.deepEqual((await summaryAt(port, basic("root"))).missing, [3]);
 });
 
 test("with TLS only, a password counts on all servers, and a certificate on the gateway's own", async (t) => {

@@ -44,7 +44,9 @@ export function tenantUsages(source: TenantUsageSource): TenantUsage[] {
 /** Answers a getData request for `TENANT_REPORT_PATH`, and returns an ErrorCode. A real node at that path is ignored. */
 export function answerTenantReport(source: TenantUsageSource, caller: ClientConnection, out: Writer): number {
   if (!isSuperuser(caller.authInfo)) return ErrorCode.NOAUTH;
-  const report: TenantReport = { digestAlgorithm: source.config.digestAlgorithm, tenants: tenantUsages(source) };
+  const { digestAlgorithm, skipAcl, reconfigEnabled } = source.config;
+  const isReconfigOpen = skipAcl && reconfigEnabled;
+  const report: TenantReport = { digestAlgorithm, isReconfigOpen, tenants: tenantUsages(source) };
   return writeVirtualNode(out, new TextEncoder().encode(JSON.stringify(report)));
 }
 
