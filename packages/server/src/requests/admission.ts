@@ -52,6 +52,7 @@ export interface AdmissionHost {
   readonly limits: RequestLimits;
   readonly stats: ServerStats;
   readonly writeGate: WriteGate;
+  readonly rates: { readonly isInUse: boolean };
   readonly unsentOutput: UnsentOutput;
   /** Processes the connection's requests in a later turn. */
   postpone(connection: ClientConnection): void;
@@ -243,10 +244,12 @@ export class Admission {
     if (route === "read") return this.backlog.admitsRead(connection, request, body) ? null : "backlog";
     // Auth packets wait for writes that await a sync, because those writes must run with the identities that
     // the client had when it sent them.
-    if (connection.receiveBuffer.writesAwaitingSync > 0) return "backlog";
-    return (route === "auth" || route === "sasl") && !this.#authThrottle.admits(connection, request.size)
-      ? "auth"
-      : null;
+    const { writesAwaitingSync, pending } = connection.receiveBuffer;
+    if (writesAwaitingSync > 0) return "backlog";
+    if (route !== "auth" && route !== "sasl") return null;
+    // Rate limits charge a read to the identities at its arrival. A queued read must not run with others.
+    if (pending.length > 0 && this.#host.rates.isInUse) return "backlog";
+    return this.#authThrottle.admits(connection, request.size) ? null : "auth";
   }
 
   #hasBytesFor(connection: ClientConnection, request: PendingRequest, body: BorrowedReader): boolean {

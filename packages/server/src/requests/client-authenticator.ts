@@ -41,7 +41,8 @@ interface AuthRequest {
 
 /**
  * Authenticates clients by certificate, auth packet or SASL, and enforces required authentication. Auth and SASL
- * packets do not queue behind other requests. Requests after an auth packet wait until it has been verified.
+ * packets do not queue behind other requests, unless `Admission` holds them back. Requests after an auth packet wait
+ * until it has been verified.
  *
  *   TLS: certificate ───► AuthProvider ────────────────► ids ─┐
  *   auth: scheme, data ─► AuthProvider ────────────────► ids ─┼─► connection.authInfo

@@ -40,6 +40,7 @@ import {
   remove,
   removeRecursive,
   setData,
+  sync,
 } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
 import { answerFourLetterWord } from "../four-letter-words/index.ts";
@@ -349,6 +350,15 @@ test("a request that its tenant's limit refuses is not charged to a rule", async
   assert.equal(servedCount(member), 10);
 });
 
+test("reads that are queued before an auth packet do not get its identity, and so escape no limit", async () => {
+  const { client, clock } = await startWithTenants({ rate: 10 }, "", { maxRateWaitMs: 0 });
+  const late = await client();
+  late.sendBatch(setData("/", ""), sync("/"), ...times(30, getData("/a")), auth("digest", "a:pw"));
+  await clock.run(100);
+  assert.equal(late.replies.filter(({ err }) => err === ErrorCode.NOAUTH).length, 30);
+  assert.equal(await late.outcome(getData("/a")), "OK");
+});
+
 const LARGE = "x".repeat(40 << 10);
 // `cost` is the number of requests that the tenant is charged for one.
 for (const { title, connections, window, request, cost } of [
@@ -474,6 +484,7 @@ for (const settings of ["", "extensionsEnabled=false"]) {
     const common = { isRemoved: false };
     assert.deepEqual(await report(), {
       digestAlgorithm: "sha1",
+      isReconfigOpen: false,
       tenants: [
         {
           ...common,
