@@ -85,7 +85,12 @@ export async function viewTenants(zk: ZooKeeper, options: TenantsViewOptions): P
   const answers =
     members.length === 0
       ? [await sample(zk, { id: null, address: seeds[0] ?? null }, options)]
-      : await queryMembers(targetsOf(members, seeds, options), seeds, await isTrusted(zk, config, report, timeoutMs), options);
+      : await queryMembers(
+          targetsOf(members, seeds, options),
+          seeds,
+          await isTrusted(zk, config, report, timeoutMs),
+          options,
+        );
   const usageByName = Map.groupBy(
     answers.flatMap(({ tenants }) => tenants),
     ({ name }) => name,
