@@ -1,4 +1,4 @@
-import { computed, effect, signal } from "@preact/signals";
+import { computed, effect, type Signal, signal } from "@preact/signals";
 import type { Responses } from "@vivarium/gateway/responses";
 import { gatewayUrl, isReachable, request } from "./request.ts";
 
@@ -18,6 +18,19 @@ export const signInStatus = signal<SignInStatus>({
  * drafts. A restart of the gateway also ends a sign-in, but keeps the drafts for the same user.
  */
 export const userGeneration = signal(0);
+
+/**
+ * Returns a signal for module-level state that holds what a user has read. It returns to `initial` when the identity
+ * changes, so that value must not be mutated.
+ */
+export function identitySignal<T>(initial: T): Signal<T> {
+  const state = signal(initial);
+  userGeneration.subscribe(() => {
+    state.value = initial;
+  });
+  return state;
+}
+
 let lastUser: string | null = null;
 /** Announces a sign-out to the other tabs, which could not tell it from a restart of the gateway. */
 let signOuts: BroadcastChannel | undefined;

@@ -8,7 +8,7 @@ import { type AclEntry, readAcl, type Stat } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { useNavigationGuard } from "../navigation-guard.ts";
-import { saveAcl } from "./subtree.ts";
+import { saveAcl } from "./save-acl.ts";
 import { useRetry } from "./use-retry.ts";
 
 const PERMISSIONS = { r: "read", w: "write", c: "create", d: "delete", a: "admin" } as const;

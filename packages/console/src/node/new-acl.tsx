@@ -7,7 +7,7 @@ import { type AclEntry, readAcl } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { permissionsText } from "./acl-panel.tsx";
-import { isMasked } from "./subtree.ts";
+import { isMasked } from "./save-acl.ts";
 
 const OPEN_ACL: readonly AclEntry[] = [{ scheme: "world", id: "anyone", perms: "rwcda" }];
 /** The server replaces `auth` with the caller's identities, and refuses it if the caller has none. */

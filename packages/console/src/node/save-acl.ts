@@ -1,0 +1,73 @@
+import { formatCount } from "../components/format.ts";
+import { showCount, type Task } from "../components/task.ts";
+import { type AclEntry, childOf, listPages, readAcl, readNode, type Stat, writeAcl } from "../gateway/nodes.ts";
+import { paced } from "../gateway/paced.ts";
+import { hasErrorCode } from "../gateway/request.ts";
+
+/** The server replaces password hashes with "x" for clients without the admin permission. */
+export const isMasked = ({ scheme, id }: AclEntry): boolean => scheme === "digest" && id.endsWith(":x");
+
+/** Adds the number of changes that were applied before an error, if any were. */
+const withProgress = (error: Error, writtenCount: number, total: number): Error =>
+  writtenCount === 0
+    ? error
+    : new Error(
+        `Stopped after ${writtenCount} of ${total} changes: ${error.message}\nDescendants are changed first, so some of them have the new permissions. Save again to change the rest.`,
+      );
+
+export interface AclEdit {
+  readonly path: string;
+  readonly acl: readonly AclEntry[];
+  /** The znode's czxid and the ETag of its ACL when the edit began. */
+  readonly czxid: Stat["czxid"];
+  readonly etag: string;
+  readonly isRecursive: boolean;
+  /** Called before each write. */
+  readonly isCancelled: () => boolean;
+}
+
+/**
+ * Sets the ACL of a znode, and optionally of its descendants. Children come first, because the new ACL may forbid access
+ * through the parent. This is not atomic, since a multi cannot set ACLs.
+ * @returns the number of descendants that were changed
+ */
+export async function saveAcl(edit: AclEdit, task?: Task): Promise<number> {
+  const { path, acl, czxid, etag, isRecursive, isCancelled } = edit;
+  if (acl.some(isMasked))
+    throw new Error("Nothing was saved: a password hash is masked. Sign in as an administrator of this node.");
+  const paths = [path];
+  if (isRecursive) {
+    for await (const page of listPages(path, {
+      recursive: true,
+      include: "names",
+      ...(task && { signal: task.signal }),
+    })) {
+      const unreadable = page.find(({ isUnreadable }) => isUnreadable);
+      if (unreadable !== undefined)
+        throw new Error(
+          `Nothing was saved: you need the read permission on ${childOf(path, unreadable.name)} to list its children.`,
+        );
+      paths.push(...page.map(({ name }) => childOf(path, name)));
+      task?.showProgress(`Reading ${path}: ${formatCount(paths.length, "node")} so far`);
+    }
+  }
+  // This znode is written last, so the version check of that write comes too late for its descendants.
+  const [node, current] = await Promise.all([paced(() => readNode(path), task), paced(() => readAcl(path), task)]);
+  if (node.stat.czxid !== czxid) throw new Error("Nothing was saved: the node was deleted and recreated. Reload it.");
+  if (current.etag !== etag) throw new Error("Nothing was saved: the permissions changed while you were editing them.");
+  let writtenCount = 0;
+  for (const target of paths.toReversed()) {
+    try {
+      task?.signal.throwIfAborted();
+      if (task !== undefined) showCount(task, "Saving", { done: writtenCount, total: paths.length });
+      if (isCancelled()) throw new Error(`Saving the permissions of ${path} was cancelled.`);
+      await paced(() => writeAcl(target, acl, target === path ? etag : undefined), task);
+      writtenCount++;
+    } catch (error) {
+      // A descendant, such as a lock node, may have been deleted since the listing.
+      if (target !== path && hasErrorCode(error, "NONODE")) continue;
+      throw withProgress(error as Error, writtenCount, paths.length);
+    }
+  }
+  return writtenCount - 1;
+}
