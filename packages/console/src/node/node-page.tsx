@@ -1,10 +1,11 @@
 import { parentOf } from "@vivarium/core/protocol";
 import { Copy, Download, History as HistoryIcon, Plus, RefreshCw, Trash2, Upload } from "lucide-preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { openDialog } from "../components/dialog.tsx";
 import { Loading } from "../components/loading.tsx";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
+import { useNavigationGuard } from "../navigation-guard.ts";
 import { RecipePanel } from "../recipes/recipe-panel.tsx";
 import { linkToNode } from "../router.ts";
 import { AclPanel } from "./acl-panel.tsx";
@@ -12,6 +13,7 @@ import { CopyDialog, CreateDialog, DeleteDialog } from "./change-dialogs.tsx";
 import { ChildrenPanel } from "./children-panel.tsx";
 import { DataPanel } from "./data-panel.tsx";
 import { DetailsPanel } from "./details-panel.tsx";
+import { discardDrafts, hasUnsavedChanges } from "./drafts.ts";
 import { HistoryPanel } from "./history-panel.tsx";
 import { exportSubtree, ImportDialog } from "./import-export.tsx";
 import { PathBar } from "./path-bar.tsx";
@@ -22,6 +24,8 @@ export function NodePage({ path }: { readonly path: string }) {
   const { found, load } = useNode(path);
   const [showsHistory, setShowsHistory] = useState(false);
   const node = found instanceof Error ? undefined : found;
+  useNavigationGuard("edit", hasUnsavedChanges(path));
+  useLayoutEffect(() => () => discardDrafts(path), []);
   return (
     <main class="node">
       <h1 class="visually-hidden">{path}</h1>
