@@ -80,7 +80,7 @@ export const operatorSteps = {
     await edit(page);
     await type(page, "new");
     await button(page, "Save").click();
-    await page.getByText("NOAUTH").waitFor();
+    await page.getByText("Permission denied for /role.").waitFor();
     await signIn(page, { "Or a token": tokens.good });
     await button(page, "Save").click();
     await page.getByText("Saved.").waitFor();

@@ -3,6 +3,7 @@
 import { pathProblem } from "@vivarium/core/protocol";
 import type { Responses, Stat } from "@vivarium/gateway/responses";
 import { toBase64 } from "@vivarium/tree-sync";
+import { withExplainedProblems } from "./error-messages.ts";
 import { paced } from "./paced.ts";
 import { hasErrorCode, type RequestOptions, request } from "./request.ts";
 
@@ -69,7 +70,7 @@ export async function getJson<Endpoint extends keyof Responses>(
   { path, ...options }: Pick<RequestOptions, "query" | "signal"> & { readonly path?: string } = {},
 ): Promise<Responses[Endpoint]> {
   const address = path === undefined ? `/v1/${endpoint}` : endpointUrl(endpoint, path);
-  return (await request("GET", address, options)).json();
+  return withExplainedProblems(await (await request("GET", address, options)).json());
 }
 
 export const childOf = (parent: string, name: string): string => `${parent === "/" ? "" : parent}/${name}`;

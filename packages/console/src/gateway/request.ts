@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import { adviceFor } from "@vivarium/core/base";
+import { messageOf, type Problem } from "./error-messages.ts";
 
 /** Options of a request to the gateway. */
 export interface RequestOptions {
@@ -71,12 +71,8 @@ const isProxyFailure = ({ status, headers }: Response): boolean =>
   PROXY_FAILURES.includes(status) && headers.get("content-type")?.includes("json") !== true;
 
 async function errorFromResponse(response: Response): Promise<GatewayError> {
-  const problem = (await response.json().catch(() => ({}))) as { detail?: string; code?: string };
-  return new GatewayError(
-    response.status,
-    adviceFor("console", problem.detail ?? `The gateway responded with status ${response.status}.`, "rest"),
-    problem.code ?? "",
-  );
+  const problem = (await response.json().catch(() => ({}))) as Problem;
+  return new GatewayError(response.status, messageOf(problem, response.status), problem.code ?? "");
 }
 
 /** Whether the gateway rejected a request, which therefore had no effect. */
