@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { acl, CreateMode } from "@vivarium/client";
 import { sessionText } from "./node-json.ts";
+import type { Responses } from "./responses.ts";
 import { Servers } from "./servers.ts";
 import { errorOf, startGateway } from "./testing/gateway-fixture.ts";
 
@@ -60,12 +61,22 @@ test("paths from four-letter words are shown only to callers that may list their
   const seenBy = async (headers: Record<string, string>) => {
     const get = async <T>(address: string) => (await (await send("GET", address, { headers })).json()) as T;
     const { total } = await get<Clients>("/v1/ensemble/clients?search=secr");
-    const details = await get<{ ephemerals: string[]; watches: string[] }>(`/v1/ensemble/clients/${session}`);
-    return [total, details.ephemerals.sort(), details.watches];
+    const details = await get<Responses["ensemble/clients/{session}"]>(`/v1/ensemble/clients/${session}`);
+    return [total, details.ephemerals?.sort(), details.hasHiddenEphemerals, details.watches];
   };
   const anna = { authorization: `Basic ${btoa("anna:pass")}` };
-  assert.deepEqual(await seenBy(anna), [1, ["/open", "/vault/secret"], ["/vault/missing/secret"]]);
-  assert.deepEqual(await seenBy({}), [0, ["/open"], []]);
+  assert.deepEqual(await seenBy(anna), [1, ["/open", "/vault/secret"], false, ["/vault/missing/secret"]]);
+  assert.deepEqual(await seenBy({}), [0, ["/open"], true, []]);
+});
+
+test("ephemeral nodes outside the chroot are reported as hidden", async (t) => {
+  const { server } = await startGateway(t, {}, { time: "real" });
+  const zk = await server.connect();
+  await zk.create("/outside", null, { mode: CreateMode.EPHEMERAL });
+  const servers = new Servers({ connectString: `${server.connectString}/app`, tls: undefined, now: () => 0 });
+  const { clients, isComplete } = await servers.clients(zk);
+  const owner = clients.find(({ session }) => session === sessionText(zk.session?.id ?? 0n));
+  assert.deepEqual([owner?.ephemerals, owner?.hasHiddenEphemerals, isComplete], [[], true, true]);
 });
 
 test("a caller whose session cannot be confirmed gets no four-letter word output", async (t) => {

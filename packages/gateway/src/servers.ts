@@ -59,6 +59,8 @@ export type Client = { readonly [Name in keyof ConnectedClient]: ConnectedClient
   readonly server: string | null;
   /** Null if no server responded to `dump`. */
   readonly ephemerals: readonly string[] | null;
+  /** Whether it has further ephemeral nodes, which are outside the chroot or which the server hid from the caller. */
+  readonly hasHiddenEphemerals: boolean;
 };
 
 const DISCONNECTED = {
@@ -311,34 +313,38 @@ export class Servers {
 
   /**
    * Lists all sessions. Each server reports its own connections and all ephemeral nodes, and the leader reports every
-   * session. `isKnown` is false if no server responded.
+   * session. `isKnown` is false if no server responded, and `isComplete` is true if the leader did.
    */
   async clients(
     zk: ZooKeeper,
     access?: AdminAccess,
-  ): Promise<{ clients: Client[]; isKnown: boolean; problems: string[] }> {
+  ): Promise<{ clients: Client[]; isKnown: boolean; isComplete: boolean; problems: string[] }> {
     const [connected, dumps] = await Promise.all([
       this.connections(zk),
       this.#queryAll(zk, "dump", parseDump, access && { ...access, read: readAdminDump }),
     ]);
     const clients = new Map<string, Client>();
-    const ephemeralsOf = ephemeralsBySession([...dumps.results.values()]);
+    const ownedBy = ephemeralsBySession([...dumps.results.values()]);
+    const ephemeralsOf = (session: string) => {
+      const owned = ownedBy.get(session) ?? [];
+      const paths = this.toClientPaths(owned);
+      return { ephemerals: dumps.results.size === 0 ? null : paths, hasHiddenEphemerals: paths.length < owned.length };
+    };
     for (const session of [...dumps.results.values()].flatMap(({ sessions }) => sessions)) {
-      clients.set(session, {
-        ...DISCONNECTED,
-        session,
-        ephemerals: this.toClientPaths(ephemeralsOf.get(session) ?? []),
-      });
+      clients.set(session, { ...DISCONNECTED, session, ...ephemeralsOf(session) });
     }
     for (const [{ client: server }, connections] of connected.results) {
-      for (const connection of connections) {
-        const ephemerals =
-          dumps.results.size === 0 ? null : this.toClientPaths(ephemeralsOf.get(connection.session) ?? []);
-        clients.set(connection.session, { ...connection, server, ephemerals });
-      }
+      for (const connection of connections)
+        clients.set(connection.session, { ...connection, server, ...ephemeralsOf(connection.session) });
     }
     const isKnown = connected.results.size + dumps.results.size > 0;
-    return { clients: [...clients.values()], isKnown, problems: [...connected.problems, ...dumps.problems] };
+    const isComplete = dumps.results.keys().some(({ state }) => state === "leader" || state === "standalone");
+    return {
+      clients: [...clients.values()],
+      isKnown,
+      isComplete,
+      problems: [...connected.problems, ...dumps.problems],
+    };
   }
 
   #sendFourLetterWord(

@@ -24,6 +24,7 @@ import { makeTokens } from "../sasl/tokens.mjs";
 import { connectionSteps } from "./connection-steps.mjs";
 import { dataSteps } from "./data-steps.mjs";
 import { dialogSteps } from "./dialog-steps.mjs";
+import { errorSteps } from "./error-steps.mjs";
 import { operatorSteps, superUser } from "./operator-steps.mjs";
 import { recipeSteps } from "./recipe-steps.mjs";
 import { steps } from "./steps.mjs";
@@ -116,6 +117,7 @@ const slowSteps = {
   ...recipeSteps,
   ...connectionSteps,
   ...tenantSteps,
+  ...errorSteps,
 };
 
 test("the console against vivarium", (t) => {

@@ -1,41 +1,87 @@
 import type { Responses } from "@vivarium/gateway/responses";
 import { X } from "lucide-preact";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { Dialog, openDialog } from "../components/dialog.tsx";
 import { formatCount } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { notify } from "../components/notices.tsx";
-import { usePolled } from "../components/use-polled.ts";
-import { request } from "../gateway/request.ts";
+import { type Polled, usePolled } from "../components/use-polled.ts";
+import { hasErrorCode, request, wasRefused } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { linkToNode } from "../router.ts";
 
 const POLL_INTERVAL_MS = 3000;
 const sessionUrl = (session: string): string => `/v1/ensemble/clients/${session}`;
 
-/** Shows the ephemeral nodes and watches of one session, with a button to close the session. */
-export function ClientPanel({ session, onClose }: { readonly session: string; readonly onClose: () => void }) {
-  const { value, problem, isLoading } = usePolled(session, POLL_INTERVAL_MS, async (signal) => {
-    return (await (
-      await request("GET", sessionUrl(session), { signal })
-    ).json()) as Responses["ensemble/clients/{session}"];
+type Session = Responses["ensemble/clients/{session}"];
+
+/** Polls a session. The value is null if the session has ended, and undefined while its state is unknown. */
+function useSession(session: string): Polled<Session | null> {
+  const polled = usePolled(session, POLL_INTERVAL_MS, async (signal) => {
+    try {
+      return (await (await request("GET", sessionUrl(session), { signal })).json()) as Session;
+    } catch (error) {
+      if (hasErrorCode(error, "SESSIONEXPIRED") && wasRefused(error)) return null;
+      throw error;
+    }
   });
+  return polled.problem === undefined ? polled : { ...polled, value: undefined };
+}
+
+interface ClientPanelProps {
+  readonly session: string;
+  /** Called when the panel learns that the session has ended, or that it exists after all. */
+  readonly onEndedChange: (hasEnded: boolean) => void;
+  readonly onClose: () => void;
+}
+
+/** Shows the ephemeral nodes and watches of one session, with a button to close the session. */
+export function ClientPanel({ session, onEndedChange, onClose }: ClientPanelProps) {
+  const { value, problem, isLoading } = useSession(session);
+  const [wasClosed, setClosed] = useState(false);
+  const hasEnded = wasClosed || value === null;
+  useLayoutEffect(() => onEndedChange(hasEnded), [hasEnded]);
   return (
-    <section class="panel" aria-label="Session">
+    <section class="panel session" aria-label="Session">
       <header>
         <h2 class="mono">{session}</h2>
+        {hasEnded && <span class="tag danger">closed</span>}
         <span class="spacer" />
         <button type="button" class="subtle" aria-label="Close" onClick={onClose}>
           <X size={14} />
         </button>
       </header>
       {isLoading && <Loading>Loading the session…</Loading>}
-      {problem !== undefined && <p class="problem">{problem}</p>}
-      {value !== undefined && (
+      {hasEnded && (
+        <p class="hint" role="status">
+          This session has ended: it was closed, or it expired. Its ephemeral nodes, locks and watches are gone.
+        </p>
+      )}
+      {!hasEnded && problem !== undefined && <p class="problem">{problem}</p>}
+      {!hasEnded && value !== undefined && (
         <>
           <p class="hint">Client: {value.address ?? "not connected"}</p>
           {value.timeoutMs !== null && <p class="hint">Session timeout: {value.timeoutMs / 1000} s</p>}
-          <Paths title="Ephemeral nodes" paths={value.ephemerals} />
-          <Paths title="Watches" paths={value.watches} />
+          <Paths
+            title="Ephemeral nodes"
+            paths={value.ephemerals}
+            count={
+              value.ephemerals?.length === 0 && !value.hasHiddenEphemerals
+                ? "none"
+                : formatEphemerals(value.ephemerals?.length ?? null, value.hasHiddenEphemerals)
+            }
+          />
+          {value.hasHiddenEphemerals && (
+            <p class="hint">
+              The list omits nodes that you may not list, nodes outside the gateway's chroot, and all after the first
+              1,000.
+            </p>
+          )}
+          <Paths
+            title="Watches"
+            paths={value.watches}
+            count={value.watches === null ? "unknown" : `${value.watches.length.toLocaleString("en")} visible`}
+          />
           {value.problems.map((message) => (
             <p key={message} class="hint">
               {message}
@@ -45,7 +91,7 @@ export function ClientPanel({ session, onClose }: { readonly session: string; re
             <button
               type="button"
               class="danger"
-              onClick={() => openDialog(<CloseSessionDialog session={session} nodes={value.ephemerals?.length} />)}
+              onClick={() => openDialog(<CloseSessionDialog session={session} onClosed={() => setClosed(true)} />)}
             >
               Close this session
             </button>
@@ -56,12 +102,24 @@ export function ClientPanel({ session, onClose }: { readonly session: string; re
   );
 }
 
-function Paths({ title, paths }: { readonly title: string; readonly paths: readonly string[] | null }) {
-  const count = paths?.length === 0 ? "none" : paths?.length.toLocaleString("en");
+/** Formats a session's number of ephemeral nodes, without passing off a partial count as the total. */
+export function formatEphemerals(count: number | null, hasHidden: boolean): string {
+  if (count === null) return "unknown";
+  if (!hasHidden) return count.toLocaleString("en");
+  return count === 0 ? "hidden" : `more than ${count.toLocaleString("en")}`;
+}
+
+interface PathsProps {
+  readonly title: string;
+  readonly count: string;
+  readonly paths: readonly string[] | null;
+}
+
+function Paths({ title, count, paths }: PathsProps) {
   return (
     <>
       <h3>
-        {title} <span class="muted">{count ?? "unknown"}</span>
+        {title} <span class="muted">{count}</span>
       </h3>
       <ul class="item-list scrollable">
         {paths?.map((path) => (
@@ -74,18 +132,35 @@ function Paths({ title, paths }: { readonly title: string; readonly paths: reado
   );
 }
 
-function CloseSessionDialog({ session, nodes }: { readonly session: string; readonly nodes: number | undefined }) {
+function effectOfClosing(session: Session | undefined): string {
+  const count = session?.ephemerals?.length;
+  if (session?.hasHiddenEphemerals === true)
+    return "It has ephemeral nodes that are not shown. Closing it deletes them too, and releases its locks.";
+  if (count === undefined) return "This deletes its ephemeral nodes and releases its locks, if it has any.";
+  if (count === 0) return "It has no ephemeral nodes.";
+  return `This deletes its ${formatCount(count, "ephemeral node")} and releases its locks.`;
+}
+
+function CloseSessionDialog({ session, onClosed }: { readonly session: string; readonly onClosed: () => void }) {
+  // The client may take a lock while the dialog is open.
+  const { value } = useSession(session);
   const submit = async () => {
     await request("DELETE", sessionUrl(session));
+    onClosed();
     notify(`Session ${session} was closed.`);
   };
   return (
-    <Dialog title={`Close session ${session}?`} action="Close session" isDangerous onSubmit={submit}>
+    <Dialog
+      title={`Close session ${session}?`}
+      action="Close session"
+      isDangerous
+      isReady={value !== null}
+      onSubmit={submit}
+    >
       <p>
-        {nodes === 0
-          ? "It has no ephemeral nodes."
-          : `This deletes its ${nodes === undefined ? "ephemeral nodes" : formatCount(nodes, "ephemeral node")} and releases its locks.`}{" "}
-        The client will see its session as expired.
+        {value === null
+          ? "This session has already ended."
+          : `${effectOfClosing(value)} The client will see its session as expired.`}
       </p>
     </Dialog>
   );

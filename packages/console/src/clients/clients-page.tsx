@@ -5,7 +5,7 @@ import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
 import { currentRoute } from "../router.ts";
-import { ClientPanel } from "./client-panel.tsx";
+import { ClientPanel, formatEphemerals } from "./client-panel.tsx";
 
 type Client = Responses["ensemble/clients"]["clients"][number];
 
@@ -19,7 +19,11 @@ export function ClientsPage() {
     getJson("ensemble/clients", { query: { search }, signal }),
   );
   const problems = problem === undefined ? (value?.problems ?? []) : [problem];
-  const total = problem === undefined ? value?.total : null;
+  // The list can be a few seconds older than the panel.
+  const [endedSession, setEndedSession] = useState<string>();
+  const clients = value?.clients.filter(({ session }) => session !== endedSession) ?? [];
+  const endedCount = (value?.clients.length ?? 0) - clients.length;
+  const total = problem === undefined ? value?.total && value.total - endedCount : null;
   return (
     <main>
       <div class="page-head">
@@ -45,12 +49,22 @@ export function ClientsPage() {
           {message}
         </p>
       ))}
-      <div class={selectedSession === undefined ? "" : "panels"}>
-        {value !== undefined && value.clients.length > 0 && (
-          <Table clients={value.clients} selectedSession={selectedSession} onChoose={setSelectedSession} />
+      {(total ?? 0) > clients.length && (
+        <p class="hint">
+          Only the first {formatCount(clients.length, "session")} are listed. Search to find the others.
+        </p>
+      )}
+      <div class={selectedSession === undefined ? "" : "panels sessions"}>
+        {clients.length > 0 && (
+          <Table clients={clients} selectedSession={selectedSession} onChoose={setSelectedSession} />
         )}
         {selectedSession !== undefined && (
-          <ClientPanel key={selectedSession} session={selectedSession} onClose={() => setSelectedSession(undefined)} />
+          <ClientPanel
+            key={selectedSession}
+            session={selectedSession}
+            onEndedChange={(hasEnded) => setEndedSession(hasEnded ? selectedSession : undefined)}
+            onClose={() => setSelectedSession(undefined)}
+          />
         )}
       </div>
     </main>
@@ -80,7 +94,17 @@ function Table({ clients, selectedSession, onChoose }: TableProps) {
         </thead>
         <tbody>
           {clients.map(
-            ({ session, server, address, connectedAtMs, received, avgLatencyMs, maxLatencyMs, ephemerals }) => (
+            ({
+              session,
+              server,
+              address,
+              connectedAtMs,
+              received,
+              avgLatencyMs,
+              maxLatencyMs,
+              ephemerals,
+              hasHiddenEphemerals,
+            }) => (
               <tr key={session} class={session === selectedSession ? "current" : ""}>
                 <td>
                   <button type="button" class="link" onClick={() => onChoose(session)}>
@@ -99,7 +123,7 @@ function Table({ clients, selectedSession, onChoose }: TableProps) {
                 >
                   {avgLatencyMs === null ? "–" : `${avgLatencyMs} ms`}
                 </td>
-                <td class="number">{ephemerals?.toLocaleString("en") ?? "unknown"}</td>
+                <td class="number">{formatEphemerals(ephemerals, hasHiddenEphemerals)}</td>
               </tr>
             ),
           )}

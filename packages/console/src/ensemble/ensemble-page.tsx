@@ -1,12 +1,13 @@
 import type { Responses } from "@vivarium/gateway/responses";
+import { useEffect } from "preact/hooks";
 import { openDialog } from "../components/dialog.tsx";
 import { formatCount, formatDateTime, formatRelativeTime, formatSize, formatTime } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
-import { signInStatus } from "../gateway/sign-in.ts";
+import { identitySignal, signInStatus, userGeneration } from "../gateway/sign-in.ts";
 import { capacityWarnings, toneOfServer } from "../overview/problems.ts";
-import { changesBetween } from "./changes.ts";
+import { type ChangeLog, withPoll } from "./changes.ts";
 import { History, type Measure, type MetricsSample } from "./history.ts";
 import { JoinDialog, LeaveDialog, TransferLeadershipDialog } from "./member-dialogs.tsx";
 import { MetricsTable } from "./metrics-table.tsx";
@@ -16,14 +17,19 @@ type Server = Responses["ensemble"]["servers"][number];
 
 const POLL_INTERVAL_MS = 2000;
 /** The metric samples of the last ten minutes. They are kept at module level so that they survive switching views. */
-const history = new History(300);
-const MAX_CHANGES = 10;
-const membershipLog = { servers: [] as readonly Server[], changes: [] as readonly { atMs: number; text: string }[] };
+let history: History;
+userGeneration.subscribe(() => {
+  history = new History(300);
+});
+const changeLog = identitySignal<ChangeLog>({ changes: [] });
 
-function recordChanges({ servers }: Responses["ensemble"]): void {
-  const newChanges = changesBetween(membershipLog.servers, servers).map((text) => ({ atMs: Date.now(), text }));
-  membershipLog.changes = [...newChanges, ...membershipLog.changes].slice(0, MAX_CHANGES);
-  if (servers.every(({ id }) => id !== null)) membershipLog.servers = servers;
+function interruptChangeLog(): void {
+  changeLog.value = { ...changeLog.peek(), wasInterrupted: true };
+}
+
+/** Formats the time of a change, with the date unless it is today. */
+function formatMoment(ms: number): string {
+  return new Date(ms).toDateString() === new Date().toDateString() ? formatTime(ms) : formatDateTime(ms);
 }
 
 const formatInteger = (value: number): string => Math.round(value).toLocaleString("en");
@@ -49,7 +55,7 @@ export function EnsemblePage() {
     POLL_INTERVAL_MS,
     async (signal) => {
       const now = await getJson("ensemble", { signal });
-      recordChanges(now);
+      changeLog.value = withPoll(changeLog.peek(), now.servers, Date.now());
       return now;
     },
     { keepsRate: true },
@@ -64,6 +70,7 @@ export function EnsemblePage() {
     },
     { keepsRate: true },
   );
+  useEffect(() => interruptChangeLog, []);
   const version = view.value?.version ?? 0;
   const isWritable = signInStatus.value.isWritable && version > 0;
   const problems = [
@@ -104,12 +111,16 @@ export function EnsemblePage() {
           />
         ))}
       </div>
-      {membershipLog.changes.length > 0 && (
+      {changeLog.value.changes.length > 0 && (
         <section class="panel below" aria-label="Changes">
           <ul class="item-list events">
-            {membershipLog.changes.map(({ atMs, text }) => (
+            {changeLog.value.changes.map(({ sinceMs, atMs, text }) => (
               <li key={`${atMs} ${text}`}>
-                <time class="muted">{formatTime(atMs)}</time> {text}
+                <span class="muted">
+                  {sinceMs !== undefined && `Between ${formatMoment(sinceMs)} and `}
+                  {formatMoment(atMs)}
+                </span>{" "}
+                {text}
               </li>
             ))}
           </ul>

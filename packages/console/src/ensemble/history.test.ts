@@ -34,3 +34,11 @@ test("averages are also computed from the names of Apache's Prometheus provider"
   history.add(sampleAt(1000, { zk_fsync_count: 6, zk_fsync_sum: 18 }));
   assert.deepEqual(history.series({ average: "fsync" })[0]?.values, [null, 5]);
 });
+
+test("no line crosses a time without samples", () => {
+  const history = new History(3);
+  history.add(sampleAt(0, { n: 1 }));
+  history.add(sampleAt(60_000, { n: 7 }));
+  assert.deepEqual(history.series({ now: "n" })[0]?.values, [1, null, 7]);
+  assert.deepEqual(history.series({ rate: "n" })[0]?.values, [null, null, null]);
+});

@@ -18,6 +18,9 @@ export interface Series {
   readonly values: readonly (number | null)[];
 }
 
+/** Longer than a poll takes while a server hangs. */
+const MAX_INTERVAL_MS = 15_000;
+
 /** Keeps the most recent metric samples and turns them into time series. */
 export class History {
   readonly #limit: number;
@@ -28,8 +31,11 @@ export class History {
   }
 
   add(sample: MetricsSample): void {
-    if (sample.timestampMs === this.#samples.at(-1)?.timestampMs) return;
-    this.#samples = [...this.#samples.slice(1 - this.#limit), sample];
+    const lastMs = this.#samples.at(-1)?.timestampMs ?? Number.NaN;
+    if (sample.timestampMs === lastMs) return;
+    // An empty sample breaks the lines, which would otherwise show values for a time that was not sampled.
+    const gap = sample.timestampMs - lastMs > MAX_INTERVAL_MS ? [{ timestampMs: lastMs + 1, servers: [] }] : [];
+    this.#samples = [...this.#samples, ...gap, sample].slice(-this.#limit);
   }
 
   /** The time of each sample, as Unix time in seconds. */

@@ -88,7 +88,7 @@ export function NewAclField({ legend, ancestor, problem, choices, chosen, choose
   const isOffered = (wanted: Choice["name"]) => choices.some(({ name }) => name === wanted);
   const world = chosen?.acl.filter(({ scheme }) => scheme === "world") ?? [];
   return (
-    <fieldset class="new-acl">
+    <fieldset>
       <legend>{legend}</legend>
       {!isOffered("parent") && (
         <small>

@@ -109,6 +109,7 @@ const Client = z.object({
   avgLatencyMs: number.describe("The average request latency."),
   maxLatencyMs: number,
   ephemerals: z.int().nullable().describe("The number of ephemeral nodes that the session owns. Null if unknown."),
+  hasHiddenEphemerals: z.boolean().describe("True if the session has ephemeral nodes that `ephemerals` omits."),
 });
 
 /** V8 can take the product of both lengths to search a text for a longer one. */
@@ -225,16 +226,23 @@ const client = route({
     clientReports.run(exchange, async () => {
       const id = parameter("session");
       const access = { admin, authorization, caller: originOf(caller) };
-      const [{ clients: all, problems }, watched] = await Promise.all([
+      const [{ clients: all, isComplete, problems }, watched] = await Promise.all([
         servers.clients(zk, access),
         servers.watches(zk, access),
       ]);
       const matched = all.find(({ session }) => session === id);
-      if (matched === undefined) throw new Problem(404, `Session ${id} does not exist. ${problems.join(" ")}`.trim());
+      if (matched === undefined) {
+        if (isComplete)
+          throw new Problem(404, `Session ${id} does not exist.`, { members: { code: "SESSIONEXPIRED" } });
+        const detail = `Session ${id} was not found, but the leader has not reported its sessions.`;
+        throw new Problem(404, [detail, ...problems].join(" "));
+      }
+      const ephemerals = matched.ephemerals && (await visiblePaths(zk, matched.ephemerals.slice(0, MAX_PATHS)));
       const watches = servers.toClientPaths([...watched.results.values()].flatMap((paths) => paths.get(id) ?? []));
       return jsonReply({
         ...matched,
-        ephemerals: matched.ephemerals && (await visiblePaths(zk, matched.ephemerals.slice(0, MAX_PATHS))),
+        ephemerals,
+        hasHiddenEphemerals: matched.hasHiddenEphemerals || ephemerals?.length !== matched.ephemerals?.length,
         watches:
           watched.results.size === 0
             ? null

@@ -56,6 +56,11 @@ const change = route({
     } catch (error) {
       if (error instanceof UnimplementedError) throw new Problem(409, "A standalone server cannot be reconfigured.");
       if (!(error instanceof BadArgumentsError)) throw error;
+      if (isOnlyTransfer) {
+        const advice =
+          "Choose a voting member. Apache ZooKeeper cannot transfer leadership: restart its leader instead.";
+        throw new Problem(422, `Server ${leader} cannot be made the leader. ${advice}`);
+      }
       throw new Problem(422, `The new membership is invalid; see the leader's log for the reason. ${error.message}`);
     } finally {
       servers.invalidate(zk);

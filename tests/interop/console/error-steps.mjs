@@ -1,0 +1,154 @@
+// Console tests for error messages, long paths, phone screens, sessions and the ensemble's change log.
+
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { acl, CreateMode } from "../../../packages/client/src/index.ts";
+import { put } from "../lib/src/gateway.ts";
+import { startEnsemble } from "../lib/src/mixed-ensemble.ts";
+import { basicAuth, button, confirm, open, region, sendToGateway, signIn } from "./helpers.mjs";
+import { superUser } from "./operator-steps.mjs";
+
+const [DESKTOP, PHONE] = [
+  { width: 1280, height: 800 },
+  { width: 400, height: 800 },
+];
+
+const sessionOf = (zk) => `0x${BigInt.asUintN(64, zk.session.id).toString(16)}`;
+
+async function assertOnScreen(locator, what) {
+  const { x, y, width, height } = await locator.boundingBox();
+  const screen = locator.page().viewportSize();
+  assert.ok(x >= 0 && y >= 0 && x + width <= screen.width && y + height <= screen.height, `${what} is off screen`);
+}
+
+/** The tests, by title. They need a Vivarium server. */
+export const errorSteps = {
+  async "refused changes are explained, and the change log admits what it did not see"({ page, startGateway, after }) {
+    const ensemble = await startEnsemble({
+      kind: () => "vivarium",
+      config: { reconfigEnabled: true, tickTime: 2000 },
+      properties: superUser,
+    });
+    after(() =>
+      ensemble.stop().then(() => ensemble.members.map(({ dataDir }) => rmSync(dataDir, { recursive: true }))),
+    );
+    const gateway = await startGateway({ hostPort: ensemble.connectString }, "--console", "write");
+    const dialog = page.getByRole("dialog");
+    const assertRefused = async (action, expected) => {
+      await button(dialog, action).click();
+      assert.match(await dialog.getByRole("alert").innerText(), expected);
+      await button(dialog, "Cancel").click();
+    };
+    await open(page, gateway);
+    await signIn(page, { User: "root", Password: "pass" });
+    await region(page, "Children").waitFor();
+    await page.keyboard.press("n");
+    await dialog.getByLabel("Name").fill("t");
+    await dialog.getByLabel("Time to live").check();
+    await assertRefused("Create", /^Cannot create \/t,.* Set extendedTypesEnabled=true/);
+
+    await open(page, gateway, "/ensemble/");
+    const [leader, [follower]] = [await ensemble.leader(), await ensemble.followers()];
+    const card = ({ sid }) => region(page, `Server ${sid}`);
+    await button(card(follower), "Make leader").click();
+    const json = { joining: [ensemble.lineOf(follower)] };
+    assert.ok((await sendToGateway(gateway, "POST", "/ensemble/members", { headers: basicAuth("root"), json })).ok);
+    await assertRefused("Transfer leadership", /^The ensemble's configuration has changed/);
+
+    await open(page, gateway, "/search/");
+    await leader.kill();
+    await ensemble.leader();
+    await leader.start();
+    await open(page, gateway, "/ensemble/");
+    const entry = region(page, "Changes").getByRole("listitem").last();
+    const text = await entry.innerText();
+    assert.match(text, /^Between \d\d:.* and \d\d:.*did not see how/s);
+    assert.doesNotMatch(text, /→/);
+  },
+
+  async "dialogs and their errors hold long paths"({ page, gateway }) {
+    const dialog = page.getByRole("dialog");
+    const assertFits = async (what) =>
+      assert.ok(await dialog.evaluate((box) => box.scrollWidth <= box.clientWidth), `${what} is too wide`);
+    for (const [screen, length] of [
+      [DESKTOP, 60],
+      [PHONE, 300],
+    ]) {
+      const path = `/${"w".repeat(length - 1)}`;
+      await put(gateway, `${path}/taken`);
+      await page.setViewportSize(screen);
+      await open(page, gateway, `/nodes${path}`);
+      await region(page, "Children").getByText("taken").waitFor();
+      assert.ok(await page.getByRole("main").evaluate((main) => main.scrollWidth <= main.clientWidth));
+      await page.keyboard.press("n");
+      await dialog.getByLabel("Name").fill("taken");
+      await button(dialog, "Create").click();
+      await dialog.getByRole("alert").getByText("because it already exists").waitFor();
+      await assertFits("New node");
+      assert.ok((await dialog.getByLabel("Name").boundingBox()).width >= 150, "the name field is too narrow");
+      await button(dialog, "Cancel").click();
+      for (const key of ["m", "Delete"]) {
+        await page.keyboard.press(key);
+        await dialog.locator(".subtree-preview").waitFor();
+        await assertFits(`the dialog of the key ${key}`);
+        await button(dialog, "Cancel").click();
+      }
+    }
+  },
+
+  async "a phone shows every tab"({ page, gateway }) {
+    await page.setViewportSize({ width: 320, height: 640 });
+    await open(page, gateway);
+    const tabs = page.getByRole("navigation", { name: "Views" }).getByRole("link");
+    await tabs.last().waitFor();
+    assert.equal(await tabs.first().innerText(), "Overview");
+    for (const tab of await tabs.all()) await assertOnScreen(tab, await tab.innerText());
+  },
+
+  async "the session panel opens in view in a long table"({ page, gateway, connectClient }) {
+    for (let count = 0; count < 40; count++) await connectClient();
+    await open(page, gateway, "/clients/");
+    const rows = page.getByRole("table").getByRole("button");
+    for (const screen of [DESKTOP, PHONE]) {
+      await page.setViewportSize(screen);
+      for (const nth of [0, 39]) {
+        await rows.nth(nth).click();
+        await button(page, "Close this session").waitFor();
+        await assertOnScreen(region(page, "Session"), `the panel of row ${nth} at ${screen.width} px`);
+        await button(page, "Close").click();
+      }
+    }
+  },
+
+  async "hidden ephemeral nodes are not reported as none, and a closed session looks closed"({
+    page,
+    gateway,
+    connectClient,
+  }) {
+    const [owner, idle] = [await connectClient(), await connectClient()];
+    await owner.create("/unlisted", null, { acl: [acl("world", "anyone", "c")] });
+    await owner.create("/unlisted/lock", null, { mode: CreateMode.EPHEMERAL });
+    const [panel, dialog] = [region(page, "Session"), page.getByRole("dialog")];
+    const [ownerId, idleId] = [sessionOf(owner), sessionOf(idle)];
+    const assertClosed = async (session) => {
+      await panel.getByText("This session has ended").waitFor();
+      assert.equal(await button(page, "Close this session").count(), 0);
+      assert.equal(await page.getByRole("cell", { name: session }).count(), 0);
+    };
+
+    await open(page, gateway, `/clients?session=${ownerId}`);
+    await panel.getByRole("heading", { name: "Ephemeral nodes hidden" }).waitFor();
+    await button(page, "Close this session").click();
+    await dialog.getByText(/ephemeral nodes that are not shown.*releases its locks/).waitFor();
+    await button(dialog, "Cancel").click();
+    await owner.close();
+    await assertClosed(ownerId);
+
+    await open(page, gateway, `/clients?session=${idleId}`);
+    await signIn(page, { User: "root", Password: "pass" });
+    await button(page, "Close this session").click();
+    await dialog.getByText("It has no ephemeral nodes.").waitFor();
+    await confirm(page, "Close session");
+    await assertClosed(idleId);
+  },
+};
