@@ -6,6 +6,7 @@ import { type GatewayFixture, startGateway } from "./testing/gateway-fixture.ts"
 interface Change {
   readonly type: string;
   readonly path: string;
+  readonly zxid?: number;
   readonly text?: string;
 }
 
@@ -53,6 +54,24 @@ test("a recursive stream reports each change in the subtree", async (t) => {
     ],
   );
   await events.return();
+});
+
+test("live and replayed events have the zxid of their own change", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  await zk.create("/a");
+  const live = eventsOf(await fixture.send("GET", "/v1/events/a"));
+  const [ready] = await take(live, 1);
+  const stats = await Promise.all([zk.setData("/a", "1"), zk.setData("/a", "2")]);
+  const replayed = eventsOf(await fixture.send("GET", `/v1/events/a?recursive=true&since=${ready?.id}`));
+  await take(replayed, 1);
+  for (const events of [live, replayed]) {
+    assert.deepEqual(
+      (await take(events, 2)).map(({ zxid }) => zxid),
+      stats.map(({ mzxid }) => mzxid),
+    );
+    await events.return();
+  }
 });
 
 test("a client that reconnects with Last-Event-ID gets each missed event once", async (t) => {

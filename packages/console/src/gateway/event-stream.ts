@@ -42,8 +42,9 @@ interface StreamOptions extends Pick<RequestOptions, "query" | "headers" | "json
 /**
  * Reads server-sent events until the stream ends, fails, goes silent or is aborted. It never rejects. `EventSource` is
  * not used, because it hides heartbeats and cannot send a body.
+ * @returns the error, if the request for the stream failed
  */
-export async function readEventStream(method: string, address: string, options: StreamOptions): Promise<void> {
+export async function readEventStream(method: string, address: string, options: StreamOptions): Promise<Error | undefined> {
   const { onEvent, onSilence, ...requestOptions } = options;
   const stream = new AbortController();
   const abort = () => stream.abort();
@@ -53,10 +54,12 @@ export async function readEventStream(method: string, address: string, options: 
       abort();
     }, SILENCE_MS);
   let silenceTimer = startSilenceTimer();
+  let hasStarted = false;
   options.signal.addEventListener("abort", abort);
   try {
     const { body } = await request(method, address, { ...requestOptions, signal: stream.signal });
-    if (body === null) return;
+    hasStarted = true;
+    if (body === null) return undefined;
     const reader = body.pipeThrough(new TextDecoderStream() as ReadableWritablePair<string, Uint8Array>).getReader();
     let text = "";
     for (let chunk = await reader.read(); !chunk.done && !stream.signal.aborted; chunk = await reader.read()) {
@@ -70,8 +73,10 @@ export async function readEventStream(method: string, address: string, options: 
         if (json !== undefined) onEvent(id ?? "0", json);
       }
     }
-  } catch {
+    return undefined;
+  } catch (error) {
     // The caller reconnects, and its FeedStatus reports a failure that lasts.
+    return hasStarted || stream.signal.aborted ? undefined : (error as Error);
   } finally {
     clearTimeout(silenceTimer);
     options.signal.removeEventListener("abort", abort);

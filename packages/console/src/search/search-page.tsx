@@ -1,40 +1,50 @@
-import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { Excerpt } from "../components/excerpt.tsx";
 import { formatCount } from "../components/format.ts";
-import { notify } from "../components/notices.tsx";
-import { listPages } from "../gateway/nodes.ts";
-import { wasAborted } from "../gateway/request.ts";
+import { SkippedNodes } from "../components/skipped-nodes.tsx";
+import { identitySignal } from "../gateway/sign-in.ts";
 import { currentRoute, linkToNode } from "../router.ts";
-import { compilePattern, matchNode, type SearchMatch } from "./matching.ts";
+import type { Query } from "./matching.ts";
+import { MAX_FOUND, type Search, searchSubtree } from "./search.ts";
 
-interface Search {
-  readonly found: readonly SearchMatch[];
-  readonly scanned: number;
-  readonly isDone: boolean;
+/** The most recent search query. It is kept at module level, so that it survives opening a result and going back. */
+const lastSearch = identitySignal({ term: "", inData: true });
+/** The most recent search. A search whose `run` is no longer here has been replaced, or its user has signed out. */
+const latest = identitySignal<{ readonly run: AbortController; readonly search?: Search } | undefined>(undefined);
+
+async function start(query: Query): Promise<void> {
+  const run = new AbortController();
+  latest.value = { run };
+  const unsubscribe = latest.subscribe((current) => current?.run !== run && run.abort());
+  for await (const search of searchSubtree(query, run.signal)) {
+    if (run.signal.aborted) break;
+    latest.value = { run, search };
+  }
+  unsubscribe();
 }
 
-const MAX_FOUND = 1000;
-/** The most recent search query. It is kept at module level, so that it survives opening a result and going back. */
-const lastSearch = signal({ term: "", inData: true });
-const result = signal<Search | undefined>(undefined);
+function interrupt(state: "stopped" | "left"): void {
+  const { run, search } = latest.peek() ?? {};
+  if (run === undefined || search?.state !== "running") return;
+  run.abort();
+  latest.value = { run, search: { ...search, state } };
+}
 
-/** Searches the paths and data below the selected znode. Results appear while the search runs. */
+/** Searches the paths and data of the selected znode and its descendants. Results appear while the search runs. */
 export function SearchPage() {
   const { path } = currentRoute.value;
   const { term, inData } = lastSearch.value;
-  const running = useRef<AbortController>(undefined);
+  const search = latest.value?.search;
   const [pattern, setPattern] = useState(term);
   const input = useRef<HTMLInputElement>(null);
   useEffect(() => {
     input.current?.focus();
-    return () => running.current?.abort();
+    return () => interrupt("left");
   }, []);
   const submit = (event: Event) => {
     event.preventDefault();
-    running.current?.abort();
-    running.current = new AbortController();
     lastSearch.value = { term: pattern, inData };
-    void search(path, { pattern, inData, signal: running.current.signal });
+    void start({ top: path, pattern, inData });
   };
   return (
     <main class="search">
@@ -62,71 +72,63 @@ export function SearchPage() {
           Include data
         </label>
         <span class="muted">
-          below <code>{path}</code>
+          in <code>{path}</code>
         </span>
       </form>
-      {result.value !== undefined && <Results search={result.value} onStop={() => running.current?.abort()} />}
+      {search !== undefined && <Results search={search} />}
     </main>
   );
 }
 
-function Results({
-  search: { found, scanned, isDone },
-  onStop,
-}: {
-  readonly search: Search;
-  readonly onStop: () => void;
-}) {
+/** Says how a search ended. */
+function endingOf({ state, problem }: Search, skippedCount: number): string {
+  const endings = {
+    running: "",
+    finished: skippedCount === 0 ? "Finished." : `Finished, but skipped ${formatCount(skippedCount, "node")}.`,
+    capped: `Incomplete: the search stopped early. There are more than ${formatCount(MAX_FOUND, "result")}, so use a more specific text or a smaller subtree.`,
+    stopped: "Incomplete: you stopped the search.",
+    left: "Incomplete: the search stopped when you left this page. Search again to see all results.",
+    failed: `Incomplete: the search failed. ${problem}`,
+  };
+  return endings[state];
+}
+
+function Results({ search }: { readonly search: Search }) {
+  const { top, pattern, inData, state, found, scanned, skipped } = search;
+  const isRunning = state === "running";
+  const skippedCount = Object.values(skipped).reduce((sum, paths) => sum + paths.length, 0);
+  const isComplete = state === "finished" && skippedCount === 0;
   return (
-    <section class="panel" aria-label="Results" aria-busy={!isDone}>
+    <section class="panel" aria-label="Results" aria-busy={isRunning}>
       <header>
         <h2>{formatCount(found.length, "result")}</h2>
         <span class="muted">
-          {isDone ? `in ${formatCount(scanned, "node")}` : `${formatCount(scanned, "node")} scanned…`}
+          {isRunning ? `${formatCount(scanned, "node")} scanned…` : `in ${formatCount(scanned, "node")}`}
         </span>
         <span class="spacer" />
-        {!isDone && (
-          <button type="button" onClick={onStop}>
+        {isRunning && (
+          <button type="button" onClick={() => interrupt("stopped")}>
             Stop
           </button>
         )}
       </header>
-      <ul class="item-list">
+      <p class="hint">
+        For <code>{pattern}</code> in the {inData ? "paths and data" : "paths"} of the subtree <code>{top}</code>
+      </p>
+      <p class={isRunning || isComplete ? "hint" : "conflict"} role="status">
+        {endingOf(search, skippedCount)}
+      </p>
+      <SkippedNodes paths={skipped.unreadable} reason="that you may not read, including any descendants" />
+      <SkippedNodes paths={skipped.binary} reason="with data that is not text" />
+      <SkippedNodes paths={skipped.gzip} reason="with gzip data that is damaged or too large to decompress" />
+      <ul class="item-list matches">
         {found.map(({ path, excerpt }) => (
           <li key={path}>
             <a href={linkToNode(path)}>{path}</a>
-            {excerpt !== undefined && <code>{excerpt}</code>}
+            {excerpt !== undefined && <Excerpt path={path} text={excerpt} />}
           </li>
         ))}
       </ul>
     </section>
   );
-}
-
-interface SearchQuery {
-  readonly pattern: string;
-  readonly inData: boolean;
-  readonly signal: AbortSignal;
-}
-
-async function search(top: string, { pattern, inData, signal: stop }: SearchQuery): Promise<void> {
-  let progress: Search = { found: [], scanned: 0, isDone: false };
-  result.value = progress;
-  try {
-    const expression = compilePattern(pattern);
-    const walk = { recursive: true, include: inData ? "data" : "names", signal: stop } as const;
-    for await (const page of listPages(top, walk)) {
-      const found = page.flatMap((child) => matchNode(child, top, expression));
-      progress = {
-        found: [...progress.found, ...found].slice(0, MAX_FOUND),
-        scanned: progress.scanned + page.length,
-        isDone: false,
-      };
-      result.value = progress;
-      if (progress.found.length === MAX_FOUND) break;
-    }
-  } catch (error) {
-    if (!wasAborted(error)) notify((error as Error).message, true);
-  }
-  result.value = { ...progress, isDone: true };
 }

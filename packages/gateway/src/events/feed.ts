@@ -165,8 +165,9 @@ export class Feed {
     const { type, path, zxid } = event;
     // An event without a zxid takes that of the next reply, which is not below its own.
     if (type === "deleted" && zxid === null) await nodeStateOf(this.#zk, path, this.#account);
-    if (type === "gap" || type === "deleted") return { type, path };
-    return { type, path, ...(await nodeStateOf(this.#zk, path, this.#account)) };
+    if (type === "gap") return { type, path };
+    const change = { type, path, ...(zxid !== null && { zxid }) };
+    return type === "deleted" ? change : { ...change, ...(await nodeStateOf(this.#zk, path, this.#account)) };
   }
 
   #scheduleHeartbeat(): Timer {

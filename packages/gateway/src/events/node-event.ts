@@ -7,6 +7,12 @@ export const NodeEventSchema = z.object({
     .enum(["ready", "created", "dataChanged", "childrenChanged", "deleted", "gap"])
     .describe("A stream starts with ready. After a gap, events were missed: read the nodes again."),
   path: z.string(),
+  zxid: z
+    .int()
+    .optional()
+    .describe(
+      "The transaction that made the change. Omitted if unknown, as on servers before 3.9. The node is read after the change, so its data is from a later write if stat.mzxid is greater.",
+    ),
   stat: StatSchema.optional(),
   ...dataShape,
 });
