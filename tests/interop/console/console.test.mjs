@@ -27,6 +27,7 @@ import { dialogSteps } from "./dialog-steps.mjs";
 import { errorSteps } from "./error-steps.mjs";
 import { operatorSteps, superUser } from "./operator-steps.mjs";
 import { recipeSteps } from "./recipe-steps.mjs";
+import { searchSteps } from "./search-steps.mjs";
 import { steps } from "./steps.mjs";
 import { tenantSteps } from "./tenant-steps.mjs";
 
@@ -107,7 +108,7 @@ async function runSteps(t, start, allSteps) {
 // both servers.
 if (long && against.includes("apache")) {
   test("the console against apache", (t) =>
-    runSteps(t, startApache, { ...steps, ...dataSteps, ...dialogSteps, ...recipeSteps }));
+    runSteps(t, startApache, { ...steps, ...dataSteps, ...dialogSteps, ...recipeSteps, ...searchSteps }));
 }
 
 const slowSteps = {
@@ -115,6 +116,7 @@ const slowSteps = {
   ...dialogSteps,
   ...operatorSteps,
   ...recipeSteps,
+  ...searchSteps,
   ...connectionSteps,
   ...tenantSteps,
   ...errorSteps,

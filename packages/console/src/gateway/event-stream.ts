@@ -44,7 +44,11 @@ interface StreamOptions extends Pick<RequestOptions, "query" | "headers" | "json
  * not used, because it hides heartbeats and cannot send a body.
  * @returns the error, if the request for the stream failed
  */
-export async function readEventStream(method: string, address: string, options: StreamOptions): Promise<Error | undefined> {
+export async function readEventStream(
+  method: string,
+  address: string,
+  options: StreamOptions,
+): Promise<Error | undefined> {
   const { onEvent, onSilence, ...requestOptions } = options;
   const stream = new AbortController();
   const abort = () => stream.abort();

@@ -57,7 +57,10 @@ test("gzip data is searched, and data without text is reported", async () => {
     [gzipSync("a needle").subarray(0, 15), undefined, "gzip"],
   ];
   for (const [data, ...expected] of cases) {
-    const { match, undecodable } = await matcherFor({ top: "/", pattern: "needle" })({ name: "x", ...encodeData(data) });
+    const { match, undecodable } = await matcherFor({ top: "/", pattern: "needle" })({
+      name: "x",
+      ...encodeData(data),
+    });
     assert.deepEqual([match?.excerpt, undecodable], expected);
   }
 });

@@ -15,13 +15,27 @@ const logOf = (events: readonly NodeEvent[]) => events.reduce((log, event) => wi
 
 test("a value is listed only with the event that wrote it", () => {
   const cases: [events: NodeEvent[], values: (string | undefined)[]][] = [
-    [[write(1, 1), write(2, 3), write(3, 3)], ["v1", undefined, "v3"]],
+    [
+      [write(1, 1), write(2, 3), write(3, 3)],
+      ["v1", undefined, "v3"],
+    ],
     [[write(1, 2)], [undefined]],
-    [[write(1, 1), write(1, 1, "/b"), write(1, 1)], [undefined, "v1", "v1"]],
-    [[write(undefined, 2), write(undefined, 2)], [undefined, "v2"]],
+    [
+      [write(1, 1), write(1, 1, "/b"), write(1, 1)],
+      [undefined, "v1", "v1"],
+    ],
+    [
+      [write(undefined, 2), write(undefined, 2)],
+      [undefined, "v2"],
+    ],
   ];
   for (const [events, values] of cases) {
-    assert.deepEqual(logOf(events).rows.map(({ text }) => text).toReversed(), values);
+    assert.deepEqual(
+      logOf(events)
+        .rows.map(({ text }) => text)
+        .toReversed(),
+      values,
+    );
   }
 });
 

@@ -36,7 +36,10 @@ export function useEventLog(path: string): Subscription {
           const event = JSON.parse(json) as NodeEvent;
           if (event.type === "ready") status.clear();
           // The first event only confirms the watch.
-          current = { state: "open", log: lastId === undefined ? EMPTY_LOG : withEvent(current.log, event, Date.now()) };
+          current = {
+            state: "open",
+            log: lastId === undefined ? EMPTY_LOG : withEvent(current.log, event, Date.now()),
+          };
           lastId = id;
         },
       });

@@ -87,7 +87,8 @@ function statusOf(
   if (state === "interrupted" || !isReachable.value || !signInStatus.value.isConnected) {
     return ["interrupted", `No events are arriving. ${problem ?? ""} Reconnecting automatically.`];
   }
-  if (state === "connecting" || (access.value ?? access.problem) === undefined) return ["connecting", "Adding a watch…"];
+  if (state === "connecting" || (access.value ?? access.problem) === undefined)
+    return ["connecting", "Adding a watch…"];
   if (paused !== undefined) {
     return ["paused", `${formatCount(log.changes - paused.changes, "event")} arrived since you paused the list.`];
   }
@@ -104,7 +105,9 @@ function UnreadableParts({ path }: { readonly path: string }) {
   const { children, unreadable = [], next } = value;
   const names = new Set([...unreadable, ...children.filter(({ stat }) => stat === undefined).map(({ name }) => name)]);
   const scope = next === undefined ? "" : `, among the first ${formatCount(children.length, "descendant")}`;
-  return <SkippedNodes paths={[...names].map((name) => childOf(path, name))} reason={`that you may not read${scope}`} />;
+  return (
+    <SkippedNodes paths={[...names].map((name) => childOf(path, name))} reason={`that you may not read${scope}`} />
+  );
 }
 
 function Events({ log: { rows, dropped, hasDroppedGap } }: { readonly log: EventLog }) {

@@ -126,7 +126,12 @@ export class EventReplay {
           id,
           bytes: eventBytes(
             id,
-            JSON.stringify({ type, path, zxid: id.zxid, ...(type !== "deleted" && states.get(path)) } satisfies NodeEvent),
+            JSON.stringify({
+              type,
+              path,
+              zxid: id.zxid,
+              ...(type !== "deleted" && states.get(path)),
+            } satisfies NodeEvent),
           ),
         };
         this.#account.release(bytesOfPending(event));
