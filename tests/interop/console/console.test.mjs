@@ -24,6 +24,7 @@ import { makeTokens } from "../sasl/tokens.mjs";
 import { connectionSteps } from "./connection-steps.mjs";
 import { dataSteps } from "./data-steps.mjs";
 import { dialogSteps } from "./dialog-steps.mjs";
+import { editSteps } from "./edit-steps.mjs";
 import { errorSteps } from "./error-steps.mjs";
 import { operatorSteps, superUser } from "./operator-steps.mjs";
 import { recipeSteps } from "./recipe-steps.mjs";
@@ -108,12 +109,13 @@ async function runSteps(t, start, allSteps) {
 // both servers.
 if (long && against.includes("apache")) {
   test("the console against apache", (t) =>
-    runSteps(t, startApache, { ...steps, ...dataSteps, ...dialogSteps, ...recipeSteps, ...searchSteps }));
+    runSteps(t, startApache, { ...steps, ...dataSteps, ...dialogSteps, ...editSteps, ...recipeSteps, ...searchSteps }));
 }
 
 const slowSteps = {
   ...dataSteps,
   ...dialogSteps,
+  ...editSteps,
   ...operatorSteps,
   ...recipeSteps,
   ...searchSteps,

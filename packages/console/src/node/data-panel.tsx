@@ -1,11 +1,10 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { formatSize } from "../components/format.ts";
-import { attempt, notify } from "../components/notices.tsx";
+import { attempt } from "../components/notices.tsx";
 import { type Node, nameOf } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
-import { useNavigationGuard } from "../navigation-guard.ts";
 import {
   detectFormat,
   type Format,
@@ -18,19 +17,11 @@ import {
   prettyPrint,
   toText,
 } from "./data-formats.ts";
-import { type Failure, wrapPayload } from "./payload.ts";
-import { saveData, whyUnchangeable } from "./save-data.ts";
+import type { Failure } from "./payload.ts";
+import { whyUnchangeable } from "./save-data.ts";
 import { TextArea } from "./text-area.tsx";
+import { type DataDraft, storedText, useDataDraft } from "./use-data-draft.ts";
 import type { ShownNode } from "./use-node.ts";
-
-interface Draft {
-  readonly text: string;
-  readonly format: Format;
-  /** The znode as it was when editing began. */
-  readonly from: Node;
-  /** Incremented when the text is replaced programmatically, which recreates the editor. */
-  readonly revision: number;
-}
 
 /** Returns the format last chosen for this znode if it can still represent the data, otherwise the detected format. */
 function useFormat(path: string, data: Uint8Array): [Format, (format: Format) => void, chosen: string | null] {
@@ -48,75 +39,80 @@ function useFormat(path: string, data: Uint8Array): [Format, (format: Format) =>
 }
 
 /** Validates a draft asynchronously and returns its syntax error, if any. */
-function useSyntaxError(draft: Draft | undefined): string | undefined {
+function useSyntaxError(text: string | undefined, format: Format): string | undefined {
   const [problem, setProblem] = useState<string>();
   useEffect(() => {
     let isLatest = true;
-    void findSyntaxError(draft?.text ?? "", draft?.format ?? "text").then(
+    void findSyntaxError(text ?? "", text === undefined ? "text" : format).then(
       (syntaxError) => isLatest && setProblem(syntaxError),
     );
     return () => {
       isLatest = false;
     };
-  }, [draft]);
+  }, [text, format]);
   return problem;
 }
 
+interface DataPanelProps {
+  /** The znode as it was last read. */
+  readonly node: ShownNode;
+  /** Why the znode can no longer be read. The panel then shows only its draft. */
+  readonly error: Error | undefined;
+  readonly reload: () => Promise<void>;
+}
+
 /**
- * Shows and edits the data of a znode. Saving is conditional on the version that the user started from. After a
- * concurrent change, the panel offers a diff.
+ * Shows and edits the data of a znode. Saving is conditional on the version that the user last saw. After a concurrent
+ * change, the panel offers a diff, which follows further changes.
  */
-export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonly onSaved: () => void }) {
+export function DataPanel({ node, error, reload }: DataPanelProps) {
   const { bytes: data, envelopes } = node.payload;
   const [preferredFormat, setFormat, chosenFormat] = useFormat(node.path, data);
-  const [draft, setDraft] = useState<Draft>();
-  const [showsDiff, setShowsDiff] = useState(false);
-  const [isSaving, setSaving] = useState(false);
-  const format = draft?.format ?? preferredFormat;
-  const savedText = useMemo(() => toText(data, format), [data, format]);
+  const editing = useDataDraft(node, reload);
+  const { draft } = editing;
+  const [wantsDiff, setWantsDiff] = useState(false);
+  // Incremented when the text is replaced programmatically, which recreates the editor.
+  const [revision, setRevision] = useState(0);
+  const format = draft?.value.format ?? preferredFormat;
+  const text = draft?.value.text;
+  const savedText = useMemo(() => storedText(node, format), [data, format]);
   // Only the view is pretty-printed. Editing starts from the stored text, so saving keeps its whitespace.
   const shownText = useMemo(() => prettyPrint(savedText, format) ?? savedText, [savedText, format]);
-  const isStale = draft !== undefined && draft.from.stat.mzxid !== node.stat.mzxid;
-  const problem = useSyntaxError(draft);
+  const problem = useSyntaxError(text, format);
   // Text can resemble a format by chance, so a detected format only warns.
   const isStrict = format === chosenFormat || isBinary(format);
-  useNavigationGuard("edit", draft !== undefined && draft.text !== savedText);
   const { isWritable } = signInStatus.value;
-  const obstacle = whyUnchangeable(node);
+  const isReadable = error === undefined;
+  const obstacle = isReadable ? whyUnchangeable(node) : whyUnsaveable(error);
   const failure = envelopes.find((envelope) => envelope.failure)?.failure;
+  const showsDiff = wantsDiff && isReadable && draft !== undefined;
 
-  const save = async () => {
-    if (draft === undefined || (isStrict && (await findSyntaxError(draft.text, format)) !== undefined)) return;
-    setSaving(true);
-    try {
-      const bytes = fromText(draft.text, format);
-      await saveData(draft.from, await wrapPayload({ bytes, envelopes }));
-      setDraft(undefined);
-      setShowsDiff(false);
-      notify("Saved.");
-    } catch (error) {
-      if (hasErrorCode(error, "BADVERSION")) setShowsDiff(true);
-      else notify((error as Error).message, true);
-    }
-    setSaving(false);
-    onSaved();
+  const start = () => {
+    setWantsDiff(false);
+    editing.start(format);
   };
-  const replaceDraftText = (old: Draft, text: string) => setDraft({ ...old, text, revision: old.revision + 1 });
+  const save = async () => {
+    if (obstacle === undefined && (editing.isStale || (await editing.save(isStrict)))) setWantsDiff(true);
+  };
+  const replaceText = (next: string, nextFormat: Format) => {
+    editing.change({ text: next, format: nextFormat });
+    setRevision(revision + 1);
+  };
   const choose = (next: Format) =>
     attempt(async () => {
-      const bytes = draft === undefined ? data : fromText(draft.text, format);
+      const bytes = text === undefined ? data : fromText(text, format);
       if (!formatsFor(bytes).includes(next))
         throw new Error(`The data cannot be shown as ${isBinary(next) ? `a ${formatNames[next]}` : "text"}.`);
-      if (draft !== undefined) replaceDraftText({ ...draft, format: next }, toText(bytes, next));
+      if (text !== undefined) replaceText(toText(bytes, next), next);
       setFormat(next);
     });
-  const formatted = draft === undefined ? undefined : prettyPrint(draft.text, format);
+  const formatted = text === undefined ? undefined : prettyPrint(text, format);
 
   return (
     <section class="panel" aria-label="Data">
       <header>
         <h2>Data</h2>
-        <span class="muted">{node.data === null ? "none" : formatSize(data.length)}</span>
+        {isReadable && <span class="muted">{node.data === null ? "none" : formatSize(data.length)}</span>}
         {envelopes.map(({ name }, nth) => (
           <span key={nth} class="tag">
             {name}
@@ -127,31 +123,36 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
         {draft === undefined ? (
           isWritable &&
           obstacle === undefined && (
-            <button
-              type="button"
-              aria-keyshortcuts="e"
-              onClick={() => setDraft({ format, text: savedText, from: node, revision: 0 })}
-            >
+            <button type="button" aria-keyshortcuts="e" onClick={start}>
               Edit
             </button>
           )
         ) : (
           <>
-            {formatted !== undefined && formatted !== draft.text && (
-              <button type="button" class="subtle" onClick={() => replaceDraftText(draft, formatted)}>
+            {formatted !== undefined && formatted !== text && (
+              <button type="button" class="subtle" onClick={() => replaceText(formatted, format)}>
                 Reformat
               </button>
             )}
-            <button type="button" class="subtle" aria-pressed={showsDiff} onClick={() => setShowsDiff(!showsDiff)}>
+            <button
+              type="button"
+              class="subtle"
+              disabled={!isReadable}
+              aria-pressed={showsDiff}
+              onClick={() => setWantsDiff(!showsDiff)}
+            >
               Compare
             </button>
-            <button type="button" disabled={isSaving} onClick={() => setDraft(undefined)}>
+            <button type="button" disabled={draft.isSaving} onClick={editing.discard}>
               Cancel
             </button>
             <button
               type="button"
               class="primary"
-              disabled={(isStrict && problem !== undefined) || isStale || isSaving}
+              disabled={
+                (isStrict && problem !== undefined) || editing.isStale || draft.isSaving || obstacle !== undefined
+              }
+              aria-busy={draft.isSaving}
               onClick={() => void save()}
             >
               Save
@@ -159,8 +160,13 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
           </>
         )}
       </header>
-      {isWritable && obstacle !== undefined && <p class="hint">{obstacle}</p>}
-      {isStale && <Conflict node={node} draft={draft} onDraft={setDraft} onCompare={() => setShowsDiff(true)} />}
+      {isWritable && obstacle !== undefined && <p class={draft === undefined ? "hint" : "conflict"}>{obstacle}</p>}
+      {isReadable && editing.isStale && <Conflict node={node} editing={editing} onCompare={() => setWantsDiff(true)} />}
+      {editing.isInDoubt && !editing.isStale && (
+        <p class="conflict" role="status">
+          It is not known whether the data was saved. Your changes are kept, and it is safe to save again.
+        </p>
+      )}
       {problem !== undefined && (
         <p class={isStrict ? "problem" : "conflict"} role="status">
           {isStrict ? problem : `This is not valid ${formatNames[format]}, but you can save it as it is. ${problem}`}
@@ -171,19 +177,24 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
         isSecret={isSecret(node.path)}
         isOpen={draft !== undefined}
       >
-        {failure !== undefined && <FailureDetails {...failure} />}
+        {isReadable && failure !== undefined && <FailureDetails {...failure} />}
         <TextArea
-          name={[node.path, format, draft?.revision ?? node.stat.mzxid, showsDiff].join(" ")}
-          text={draft?.text ?? shownText}
+          name={[format, draft === undefined ? `${node.stat.mzxid} ${node.stat.mtime}` : revision].join(" ")}
+          text={text ?? shownText}
           format={format}
           isEditable={draft !== undefined}
-          compareWith={showsDiff && draft !== undefined ? savedText : undefined}
-          onChange={(text) => draft !== undefined && setDraft({ ...draft, text })}
+          compareWith={showsDiff ? savedText : undefined}
+          onChange={(next) => editing.change({ text: next, format })}
           onSave={() => void save()}
         />
       </SecretGuard>
     </section>
   );
+}
+
+function whyUnsaveable(error: Error): string {
+  const condition = hasErrorCode(error, "NONODE") ? "the node exists again" : "you may read the node again";
+  return `Your changes are kept on this page. You can copy them now, or save them when ${condition}.`;
 }
 
 function FailureDetails({ id, attempts, error, cause, stack }: Failure) {
@@ -241,7 +252,7 @@ function FormatSelector({ format, data, onChoose }: FormatSelectorProps) {
       value={format}
       onChange={({ currentTarget }) => onChoose(currentTarget.value as Format)}
     >
-      {formatsFor(data).map((candidate) => (
+      {[...new Set([...formatsFor(data), format])].map((candidate) => (
         <option key={candidate} value={candidate}>
           {formatNames[candidate]}
         </option>
@@ -252,22 +263,30 @@ function FormatSelector({ format, data, onChoose }: FormatSelectorProps) {
 
 interface ConflictProps {
   readonly node: Node;
-  readonly draft: Draft;
-  readonly onDraft: (draft: Draft | undefined) => void;
+  readonly editing: DataDraft;
   readonly onCompare: () => void;
 }
 
-function Conflict({ node, draft, onDraft, onCompare }: ConflictProps) {
+function Conflict({ node: { stat }, editing, onCompare }: ConflictProps) {
+  const isRecreated = stat.czxid !== editing.draft?.base.node.stat.czxid;
+  // The diff shows what the next save overwrites, even if the znode changed just before the click.
+  const keep = () => {
+    editing.keep();
+    onCompare();
+  };
   return (
     <p class="conflict" role="alert">
-      <span>Another client changed this node while you were editing.</span>
+      <span>
+        Another client changed this node while you were editing.{" "}
+        {isRecreated ? "It was deleted and created again, and" : "It"} is now at version {stat.version}.
+      </span>
       <button type="button" onClick={onCompare}>
         Compare
       </button>
-      <button type="button" onClick={() => onDraft(undefined)}>
+      <button type="button" onClick={editing.discard}>
         Discard my changes
       </button>
-      <button type="button" onClick={() => onDraft({ ...draft, from: node })}>
+      <button type="button" onClick={keep}>
         Keep my changes
       </button>
     </p>

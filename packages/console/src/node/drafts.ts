@@ -60,8 +60,7 @@ export class DraftSlot<Value, Base extends Seen<Value>> {
   }
 
   /**
-   * Saves the draft, unless a save is in flight. The draft then ends, or continues from the saved state if the user has
-   * changed it in the meantime.
+   * Saves the draft, unless a save is in flight. The user may go on editing meanwhile: see {@link markSaved}.
    * @param write writes `value` on the condition that `base` is still stored, and returns the saved state
    * @returns whether `write` was called
    * @throws the error of `write`, and keeps the draft
@@ -70,17 +69,20 @@ export class DraftSlot<Value, Base extends Seen<Value>> {
     const sent = this.current;
     if (sent === undefined || sent.isSaving) return false;
     this.#set({ ...sent, isSaving: true });
-    let saved: Base | undefined;
     try {
-      saved = await write(sent);
+      const saved = await write(sent);
+      if (this.current?.id === sent.id) this.markSaved(saved);
       return true;
     } finally {
       const draft = this.current;
-      if (draft?.id === sent.id) {
-        const isDone = saved !== undefined && isSame(draft.value, sent.value);
-        this.#set(isDone ? undefined : { ...draft, base: saved ?? draft.base, isSaving: false });
-      }
+      if (draft?.id === sent.id) this.#set({ ...draft, isSaving: false });
     }
+  }
+
+  /** Ends the draft if its value is the saved one. Otherwise the draft continues from `saved`. */
+  markSaved(saved: Base): void {
+    if (isSame(this.current?.value, saved.value)) this.discard();
+    else this.update({ base: saved });
   }
 
   #set(draft: Draft<Value, Base> | undefined): void {

@@ -5,7 +5,7 @@
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { bracketMatching, HighlightStyle, syntaxHighlighting } from "@codemirror/language";
 import { highlightSelectionMatches, searchKeymap } from "@codemirror/search";
-import { EditorState, type Extension } from "@codemirror/state";
+import { Compartment, EditorState, type Extension } from "@codemirror/state";
 import { drawSelection, EditorView, highlightActiveLine, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { type Format, hasFixedRows } from "./data-formats.ts";
@@ -29,6 +29,12 @@ const languages: Readonly<Partial<Record<Format, () => Promise<Extension>>>> = {
   xml: async () => (await import("./languages/xml.ts")).language,
   properties: async () => (await import("./languages/properties.ts")).language,
 };
+
+export interface Editor {
+  /** Replaces the text of `compareWith`. The cursor and the undo history stay. */
+  compare(original: string | undefined): Promise<void>;
+  close(): void;
+}
 
 async function differencesTo(original: string | undefined): Promise<Extension> {
   if (original === undefined) return [];
@@ -76,10 +82,11 @@ const fixedRowsTheme = EditorView.theme({
   ".cm-content": { paddingLeft: "8px" },
 });
 
-/** Mounts an editor in `container`. Returns a function that destroys it. */
-export async function openEditor(container: HTMLElement, options: EditorOptions): Promise<() => void> {
+/** Mounts an editor in `container`. */
+export async function openEditor(container: HTMLElement, options: EditorOptions): Promise<Editor> {
   const { text, format, isEditable, compareWith, onChange, onSave } = options;
   const language = (await languages[format]?.()) ?? [];
+  const diff = new Compartment();
   const differences = await differencesTo(compareWith);
   // CodeMirror normalizes line endings. Consistent CRLF endings are restored on output. With mixed endings, each CR
   // stays a character of its line.
@@ -104,7 +111,7 @@ export async function openEditor(container: HTMLElement, options: EditorOptions)
         // Fixed rows need line numbers only to locate a syntax error.
         hasFixedRows(format) && !isEditable ? [] : lineNumbers(),
         language,
-        differences,
+        diff.of(differences),
         keepsReturns,
         EditorView.contentAttributes.of({ "aria-label": "Data", tabindex: "0" }),
         EditorView.updateListener.of((update) => {
@@ -115,5 +122,19 @@ export async function openEditor(container: HTMLElement, options: EditorOptions)
     }),
   });
   if (isEditable) view.focus();
-  return () => view.destroy();
+  let compared = compareWith;
+  return {
+    async compare(original) {
+      if (original === compared) return;
+      const isToggled = original === undefined || compared === undefined;
+      compared = original;
+      const next = await differencesTo(original);
+      if (original !== compared) return;
+      // The merge view keeps its original text unless it is removed first.
+      view.dispatch({ effects: diff.reconfigure([]) });
+      view.dispatch({ effects: diff.reconfigure(next) });
+      if (isEditable && isToggled) view.focus();
+    },
+    close: () => view.destroy(),
+  };
 }

@@ -13,7 +13,7 @@ import { CopyDialog, CreateDialog, DeleteDialog } from "./change-dialogs.tsx";
 import { ChildrenPanel } from "./children-panel.tsx";
 import { DataPanel } from "./data-panel.tsx";
 import { DetailsPanel } from "./details-panel.tsx";
-import { discardDrafts, hasUnsavedChanges } from "./drafts.ts";
+import { discardDrafts, hasDraft, hasUnsavedChanges } from "./drafts.ts";
 import { HistoryPanel } from "./history-panel.tsx";
 import { exportSubtree, ImportDialog } from "./import-export.tsx";
 import { PathBar } from "./path-bar.tsx";
@@ -21,11 +21,12 @@ import { useNode } from "./use-node.ts";
 
 /** The view of one znode: its path, data, Stat, ACL, children and actions. */
 export function NodePage({ path }: { readonly path: string }) {
-  const { found, load } = useNode(path);
+  const { lastRead, error, load } = useNode(path);
   const [showsHistory, setShowsHistory] = useState(false);
-  const node = found instanceof Error ? undefined : found;
+  const node = error === undefined ? lastRead : undefined;
   useNavigationGuard("edit", hasUnsavedChanges(path));
   useLayoutEffect(() => () => discardDrafts(path), []);
+  const shows = (panel: "data" | "acl") => error === undefined || hasDraft(panel, path);
   return (
     <main class="node">
       <h1 class="visually-hidden">{path}</h1>
@@ -44,29 +45,26 @@ export function NodePage({ path }: { readonly path: string }) {
           <HistoryIcon size={16} />
         </button>
       </div>
-      {found === undefined && <Loading>Loading the node…</Loading>}
-      {found instanceof Error && (
-        <>
-          <NodeError path={path} error={found} />
-          {showsHistory && hasErrorCode(found, "NONODE") && (
-            <HistoryPanel path={path} node={undefined} onRestored={load} />
-          )}
-        </>
-      )}
+      {lastRead === undefined && error === undefined && <Loading>Loading the node…</Loading>}
+      {error !== undefined && <NodeError path={path} error={error} />}
       {node !== undefined && <RecipePanel path={path} />}
-      {node !== undefined && (
-        <div class="panels">
-          <div class="side">
-            <DataPanel node={node} onSaved={load} />
-            {showsHistory && <HistoryPanel path={path} node={node} onRestored={load} />}
-            {node.stat.numChildren > 0 && <ChildrenPanel path={path} count={node.stat.numChildren} />}
-          </div>
-          <div class="side">
-            <DetailsPanel stat={node.stat} />
-            <AclPanel key={node.stat.czxid} path={path} stat={node.stat} />
-          </div>
+      <div class="panels">
+        <div class="side">
+          {lastRead !== undefined && shows("data") && <DataPanel node={lastRead} error={error} reload={load} />}
+          {showsHistory && (node !== undefined || hasErrorCode(error, "NONODE")) && (
+            <HistoryPanel key={node === undefined} path={path} node={node} onRestored={load} />
+          )}
+          {node !== undefined && node.stat.numChildren > 0 && (
+            <ChildrenPanel path={path} count={node.stat.numChildren} />
+          )}
         </div>
-      )}
+        <div class="side">
+          {node !== undefined && <DetailsPanel stat={node.stat} />}
+          {lastRead !== undefined && shows("acl") && (
+            <AclPanel key={lastRead.stat.czxid} path={path} stat={lastRead.stat} />
+          )}
+        </div>
+      </div>
     </main>
   );
 }
@@ -74,7 +72,7 @@ export function NodePage({ path }: { readonly path: string }) {
 function NodeError({ path, error }: { readonly path: string; readonly error: Error }) {
   const isMissing = hasErrorCode(error, "NONODE");
   return (
-    <section class="panel">
+    <section class="panel node-error">
       <h2>
         {isMissing
           ? "Node does not exist"
