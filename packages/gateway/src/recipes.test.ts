@@ -160,7 +160,13 @@ for (const [place, fields] of [
 test("services are found at any depth, and one without instances only beside another", async (t) => {
   const { send, server } = await startGateway(t);
   const zk = await server.connect();
-  await server.seed({ "/a/s/empty": "", "/config/empty": "", "/users/ada": '{"name":"Ada","id":"ada"}' });
+  await server.seed({
+    "/a/s/folder": "",
+    "/a/s/empty/gone": "",
+    "/config/empty/gone": "",
+    "/users/ada": '{"name":"Ada","id":"ada"}',
+  });
+  for (const path of ["/a/s/empty/gone", "/config/empty/gone"]) await zk.delete(path);
   for (const [base, name] of [
     ["/a/s", "api"],
     ["/a/s", "api"],
@@ -174,6 +180,7 @@ test("services are found at any depth, and one without instances only beside ano
   ];
   assert.deepEqual(await find("/"), { services: [...inA, { path: "/b/mail", instances: 1 }], isComplete: true });
   assert.deepEqual(await find("/a/s"), { services: inA, isComplete: true });
+  assert.deepEqual(await find("/config"), { services: [], isComplete: true });
   await zk.setACL("/b", [{ perms: Perms.ADMIN, id: { scheme: "world", id: "anyone" } }]);
   assert.deepEqual(await find("/"), { services: inA, isComplete: false });
 });
@@ -232,10 +239,12 @@ test("the overview counts the items of each kind of queue, also of an idle one",
 test("the overview does not take an empty node for a service, unless it is beside one and no part of a queue", async (t) => {
   const fixture = await startGateway(t);
   const zk = await fixture.server.connect();
-  await fixture.server.seed({ "/app/idle-lock": "", "/app/all/stopped": "" });
+  await fixture.server.seed({ "/app/idle-lock": "", "/app/all/stopped/gone": "" });
+  await zk.delete("/app/all/stopped/gone");
   await new ServiceDiscovery(zk, "/app/all", { onError: ignore }).register({ name: "orders" });
   await new Queue(zk, "/app/all/jobs", { codec: text }).put("a");
-  await zk.ensurePath("/app/all/jobs-dead");
+  await zk.ensurePath("/app/all/jobs-dead/gone");
+  await zk.delete("/app/all/jobs-dead/gone");
   const { services } = (await (await fixture.send("GET", "/v1/overview/app")).json()) as Responses["overview"];
   assert.deepEqual(services, [
     { path: "/app/all/orders", instances: 1 },
@@ -304,6 +313,50 @@ test("the overview has the leaders, and the locks that are held", async (t) => {
     { path: "/slots/leases", type: "semaphore", ...contended },
     { path: "/spare/leases", type: "semaphore", ...contended, waiting: 0 },
   ]);
+});
+
+test("every route counts each waiter of a semaphore once", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  for (const holder of ["a", "b", "c", "d"]) {
+    new Semaphore(zk, "/pool", { limit: 2, holder }).acquire({ leases: 2 }).catch(ignore);
+    await fixture.server.advance(0);
+  }
+  for (const path of ["/pool", "/pool/leases", "/pool/locks"]) {
+    assert.deepEqual(texts((await viewOf(fixture, path)).contenders), [..."aabcd"]);
+    const { locks } = (await (await fixture.send("GET", `/v1/overview${path}`)).json()) as Responses["overview"];
+    assert.deepEqual(locks, [{ path: "/pool/leases", type: "semaphore", holders: 2, waiting: 3, holder: "a" }]);
+  }
+  for (const url of ["/?recursive=true", "/pool/locks?recursive=true", "/pool/leases"]) {
+    const { locks } = (await (await fixture.send("GET", `/v1/locks${url}`)).json()) as Responses["locks"];
+    assert.deepEqual(
+      locks.map(({ path, waiting }) => `${path} ${waiting.map(({ holder }) => holder)}`),
+      ["/pool/leases b,c,d"],
+    );
+  }
+});
+
+test("a deadlock is found beside a lock that the caller may not read, and the report is then incomplete", async (t) => {
+  const fixture = await startGateway(t);
+  const [first, second] = [await fixture.server.connect(), await fixture.server.connect()];
+  for (const [a, b] of [
+    [first, second],
+    [second, first],
+  ] as const) {
+    new Mutex(a, "/mutex").acquire().catch(ignore);
+    new Semaphore(b, "/pool", { limit: 1 }).acquire().catch(ignore);
+    await fixture.server.advance(0);
+  }
+  for (const isComplete of [true, false]) {
+    for (const url of ["/v1/overview/", "/v1/locks/?recursive=true"]) {
+      const found = (await (await fixture.send("GET", url)).json()) as Responses["overview" | "locks"];
+      const cycles = found.deadlocks.map((cycle) => cycle.map(({ waitsFor }) => waitsFor).sort());
+      assert.deepEqual([cycles, found.isComplete], [[["/mutex", "/pool/leases"]], isComplete]);
+    }
+    await first.ensurePath("/private");
+    for (const client of [first, second])
+      await client.create("/private/lock-", "", { mode: CreateMode.EPHEMERAL_SEQUENTIAL, acl: ADMIN_ONLY });
+  }
 });
 
 test("the overview has the members and the locks of a SetPartitioner", async (t) => {
@@ -516,6 +569,7 @@ test("the overview shows nothing of what the caller may not read, and says that 
     queues: [],
     elections: [],
     locks: [],
+    deadlocks: [],
     groups: [],
     jobs: [],
     isComplete: false,

@@ -1,13 +1,7 @@
 import { RequestError, RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
 import { paced } from "@vivarium/client/internal";
-import {
-  ForeignNodeError,
-  type InspectLocksOptions,
-  inspectLocks,
-  type LockHandle,
-  type LockReport,
-  Mutex,
-} from "@vivarium/recipes";
+import { type InspectLocksOptions, inspectLocks, type LockHandle, type LockReport, Mutex } from "@vivarium/recipes";
+import { inspectFoundLocks } from "@vivarium/recipes/internal";
 import { z } from "zod";
 import type { GatewaySession } from "../gateway-sessions.ts";
 import type { HttpExchange } from "../http/http-exchange.ts";
@@ -29,16 +23,21 @@ const Contender = z.object({
   kind: z.string().describe("exclusive or shared for a lock; otherwise candidate, lease, member, job or unknown."),
   holder: z.string().describe("The name that the contender gave."),
   session: z.string(),
-  since: z.int().describe("Unix time in milliseconds."),
+  since: z
+    .int()
+    .describe(
+      "When the contender joined the queue, as Unix time in milliseconds. A holder may have acquired the lock much later.",
+    ),
 });
+export const Deadlocks = z
+  .array(z.array(z.object({ session: z.string(), holder: z.string(), waitsFor: z.string() })))
+  .describe("Cycles in which each session waits for a lock that the next one holds. No participant is listed twice.");
 export const LocksResponse = z.object({
   isComplete: z
     .boolean()
-    .describe("False if the subtree is too large to scan completely, or the caller may not list a part of it."),
+    .describe("False if the subtree is too large to scan completely, or the caller may not read a part of it."),
   locks: z.array(z.object({ path: z.string(), holders: z.array(Contender), waiting: z.array(Contender) })),
-  deadlocks: z
-    .array(z.array(z.object({ session: z.string(), holder: z.string(), waitsFor: z.string() })))
-    .describe("Cycles in which each session waits for a lock that the next one holds. No participant is listed twice."),
+  deadlocks: Deadlocks,
 });
 const AcquiredLock = z.object({
   path: z.string().describe("The holder's lock node."),
@@ -65,10 +64,16 @@ const read = route({
       const zk = paced(client);
       await syncIfRequested(zk, path, query);
       const options = chargedTo(exchange, accounts.requestTimeoutMs);
-      if (!query.recursive)
-        return jsonReply({ ...reportJson(await inspectLocks(zk, [path], options)), isComplete: true });
+      if (!query.recursive) {
+        const report = await inspectLocks(zk, [path], options);
+        const isSemaphore = report.locks[0]?.holders[0]?.kind === "lease";
+        return jsonReply(
+          reportJson(isSemaphore ? await inspectFoundLocks(zk, [path], options) : { ...report, isComplete: true }),
+        );
+      }
       const { paths, isComplete } = await locksBelow(zk, path, (bytes) => exchange.reserveMemory(bytes));
-      return jsonReply({ ...reportJson(await inspectAll(zk, paths, options)), isComplete });
+      const report = await inspectFoundLocks(zk, paths, options);
+      return jsonReply(reportJson({ ...report, isComplete: isComplete && report.isComplete }));
     }),
 });
 
@@ -188,23 +193,6 @@ function chargedTo(exchange: Pick<HttpExchange, "reserveMemory">, timeoutMs: num
   };
 }
 
-/** Inspects the candidate paths, dropping those whose sequential children turn out not to be lock nodes. */
-async function inspectAll(zk: ZooKeeper, paths: readonly string[], options: InspectLocksOptions): Promise<LockReport> {
-  const inspect = (some: readonly string[]) =>
-    inspectLocks(zk, some, options).catch((error) => {
-      if (error instanceof ForeignNodeError) return undefined;
-      throw error;
-    });
-  for (let candidates = paths; ;) {
-    const report = await inspect(candidates);
-    if (report !== undefined) return report;
-    // Find all such paths in one pass. Starting over after each one would be quadratic.
-    const locks: string[] = [];
-    for (const path of candidates) if ((await inspect([path])) !== undefined) locks.push(path);
-    candidates = locks;
-  }
-}
-
 /**
  * Searches breadth-first for candidate lock paths: znodes with sequential children. Large queues, whose children are
  * persistent, are skipped.
@@ -257,7 +245,17 @@ async function mayBeLockNodes(zk: ZooKeeper, path: string, sequential: readonly 
   return (await zk.exists(childOf(path, sample)))?.ephemeralOwner !== 0n;
 }
 
-function reportJson({ locks, deadlocks }: LockReport): Omit<z.output<typeof LocksResponse>, "isComplete"> {
+export function deadlocksJson(deadlocks: LockReport["deadlocks"]): z.output<typeof Deadlocks> {
+  return deadlocks.map((cycle) =>
+    cycle.map(({ sessionId, holder, waitsFor }) => ({ session: sessionText(sessionId), holder, waitsFor })),
+  );
+}
+
+function reportJson({
+  locks,
+  deadlocks,
+  isComplete,
+}: LockReport & { isComplete: boolean }): z.output<typeof LocksResponse> {
   const contenderJson = ({ path, kind, holder, sessionId, since }: LockReport["locks"][number]["holders"][number]) => ({
     path,
     kind,
@@ -272,9 +270,8 @@ function reportJson({ locks, deadlocks }: LockReport): Omit<z.output<typeof Lock
       holders: holders.map(contenderJson),
       waiting: waiting.map(contenderJson),
     })),
-    deadlocks: deadlocks.map((cycle) =>
-      cycle.map(({ sessionId, holder, waitsFor }) => ({ session: sessionText(sessionId), holder, waitsFor })),
-    ),
+    deadlocks: deadlocksJson(deadlocks),
+    isComplete,
   };
 }
 

@@ -12,6 +12,7 @@ import { sessionText } from "../node-json.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { consistencyParameters, integerParameter, route, syncIfRequested } from "../route.ts";
+import { Deadlocks, deadlocksJson } from "./locks.ts";
 
 const MAX_LISTED = 1000;
 /** The estimated memory of one listed node, with its previews and its JSON. A queue has four lists. */
@@ -179,7 +180,7 @@ const services = route({
     walks.run(exchange, async () => {
       await syncIfRequested(zk, path, query);
       const reserveMemory = (bytes: number) => exchange.reserveMemory(bytes);
-      const found = await findRecipes({ zk: paced(zk), reserveMemory, isServiceBase: path !== "/" }, path);
+      const found = await findRecipes({ zk: paced(zk), reserveMemory }, path);
       return jsonReply({ services: found.services, isComplete: found.isComplete });
     }),
 });
@@ -205,6 +206,7 @@ export const OverviewResponse = ServicesResponse.extend({
   ),
   elections: z.array(FoundContenders),
   locks: z.array(FoundContenders).describe("The locks and semaphores that are held."),
+  deadlocks: Deadlocks,
   groups: z.array(
     z.object({
       path: z.string(),
@@ -220,15 +222,15 @@ const overview = route({
   method: "GET",
   address: "/v1/overview",
   takesNodePath: true,
-  summary: "List the services, queues, elections, held locks, groups and cluster jobs in a subtree",
+  summary: "List the services, queues, elections, held locks, deadlocks, groups and cluster jobs in a subtree",
   query: z.strictObject(consistencyParameters),
   responses: { 200: { doc: "Each list is sorted by path.", schema: OverviewResponse } },
   run: ({ zk, path, query, walks, exchange }) =>
     walks.run(exchange, async () => {
       await syncIfRequested(zk, path, query);
-      return jsonReply(
-        await findRecipes({ zk: paced(zk), reserveMemory: (bytes) => exchange.reserveMemory(bytes) }, path),
-      );
+      const reserveMemory = (bytes: number) => exchange.reserveMemory(bytes);
+      const found = await findRecipes({ zk: paced(zk), reserveMemory, findsDeadlocks: true }, path);
+      return jsonReply({ ...found, deadlocks: deadlocksJson(found.deadlocks) });
     }),
 });
 

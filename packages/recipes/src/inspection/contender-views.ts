@@ -1,12 +1,16 @@
-import { childPath } from "@vivarium/client";
+import { childPath, NoAuthError, type ZooKeeper } from "@vivarium/client";
+import { ignoring, parentOf } from "@vivarium/client/internal";
 import { compareSequence, type Member } from "../locking/index.ts";
 import { type ContenderKind, parseContender } from "../locks/contender-kinds.ts";
-import { countHolders } from "../locks/holder-count.ts";
+import { countHolders, semaphoreMutexOf, semaphoreWaiters } from "../locks/holder-count.ts";
+import { SEMAPHORE_NODES } from "../locks/semaphore.ts";
 import {
   type ChildrenSample,
   describeFirst,
   type Inspection,
   type NodeSummary,
+  readEach,
+  sampleChildren,
   summaryOf,
   visitChildren,
 } from "./inspection.ts";
@@ -46,23 +50,40 @@ function parseWaiter(name: string) {
 /** Whether the name is that of a node of a lock, an election or a semaphore. */
 export const isWaiter = (name: string): boolean => parseWaiter(name) !== undefined;
 
-export async function contendersView(inspection: Inspection, path: string): Promise<ContendersView> {
-  const all: Member<ContenderKind>[] = [];
+/** Returns the path of the leases if this path is the leases or the mutex of a semaphore that is in use. */
+export async function leasesAround(zk: ZooKeeper, path: string): Promise<string | undefined> {
+  if (!Object.values(SEMAPHORE_NODES).some((name) => path.endsWith(`/${name}`))) return undefined;
+  const leases = childPath(parentOf(path), SEMAPHORE_NODES.leases);
+  const [name = ""] = (await sampleChildren(zk, leases, 1))?.names ?? [];
+  return parseContender(name)?.kind === "lease" ? leases : undefined;
+}
+
+type Contender = Member<ContenderKind> & { readonly path: string };
+
+async function listContenders(inspection: Inspection, path: string): Promise<Contender[]> {
+  const all: Contender[] = [];
   await visitChildren(inspection, path, (name) => {
     const contender = parseWaiter(name);
     if (contender === undefined) return;
     inspection.reserveMemory(CONTENDER_BYTES + 2 * (path.length + name.length));
-    all.push(contender);
+    all.push({ ...contender, path: childPath(path, name) });
   });
-  all.sort(compareSequence);
+  return all.sort(compareSequence);
+}
+
+/** @param path the parent of the contenders, which for a semaphore are its leases */
+export async function contendersView(inspection: Inspection, path: string): Promise<ContendersView> {
+  let all = await listContenders(inspection, path);
   const { kind = "exclusive" } = all.find((contender) => contender.kind === "candidate") ?? all[0] ?? {};
-  const nodes = all.map((contender) => ({ kind: contender.kind, path: childPath(path, contender.name) }));
-  const holders = await countHolders(inspection.zk, { path, contenders: nodes });
-  const contenders = await describeFirst(inspection, path, all, (node, contender, index) => ({
-    ...summaryOf(node),
-    isHolder: index < holders,
-    isShared: contender.kind === "shared",
-  }));
+  const holders = await countHolders(inspection.zk, { path, contenders: all });
+  if (kind === "lease") {
+    const mutex = await listContenders(inspection, semaphoreMutexOf(path)).catch(ignoring(NoAuthError));
+    all = [...all.slice(0, holders), ...semaphoreWaiters(all.slice(holders), mutex ?? [])];
+  }
+  const contenders = await readEach([...all.slice(0, inspection.limit).entries()], async ([index, contender]) => {
+    const node = await inspection.read(contender.path);
+    return node && { ...summaryOf(node), isHolder: index < holders, isShared: contender.kind === "shared" };
+  });
   return { type: TYPES[kind] ?? "lock", total: all.length, holders, contenders };
 }
 

@@ -3,11 +3,11 @@ import { childPath, NoAuthError, NoNodeError } from "@vivarium/client";
 import { parentOf } from "@vivarium/client/internal";
 import { PARTY } from "../groups/group.ts";
 import { NodeNames } from "../locking/index.ts";
-import { semaphoreMutexOf } from "../locks/holder-count.ts";
+import type { LockReport } from "../locks/inspect-locks.ts";
 import { isOwnershipName } from "../queues/claim.ts";
 import { parseAnyEntry } from "../queues/entry-names.ts";
 import { queueNodesOf } from "../queues/queue-options.ts";
-import { type ContendersView, contendersView, isWaiter } from "./contender-views.ts";
+import { type ContendersView, contendersView, isWaiter, leasesAround } from "./contender-views.ts";
 import { FairSteps } from "./fair-steps.ts";
 import {
   bytesOfNames,
@@ -21,6 +21,7 @@ import {
   startInspection,
 } from "./inspection.ts";
 import { jobView } from "./job-view.ts";
+import { inspectFoundLocks } from "./lock-report.ts";
 import { measureStall } from "./queue-stall.ts";
 import { countQueue, type QueueCounts, queueWith } from "./queue-view.ts";
 import { hasInstances } from "./service-views.ts";
@@ -48,12 +49,14 @@ interface FoundGroup {
 
 /** Each list is sorted by path. */
 export interface FoundRecipes {
-  /** A service without instances is recognized only beside another, or directly below a known base path. */
+  /** A service without instances is recognized only beside another, and only if it has had children. */
   readonly services: { readonly path: string; readonly instances: number }[];
   readonly queues: FoundQueue[];
   readonly elections: FoundContenders[];
   /** The locks and semaphores that are held. */
   readonly locks: FoundContenders[];
+  /** The deadlocks among `locks`, if they were asked for. */
+  readonly deadlocks: LockReport["deadlocks"];
   /** The nodes that are no other recipe, and whose children are all ephemeral. */
   readonly groups: FoundGroup[];
   readonly jobs: { readonly path: string; readonly lastRunMs: number }[];
@@ -77,6 +80,8 @@ const FIRST_LISTING = 32;
 const MAX_PATH_LENGTH = 1024;
 /** Of a lock with more nodes, the order is not determined. */
 const MAX_SORTED_CONTENDERS = 2000;
+/** The most holders and waiters that are read to find deadlocks. */
+const MAX_DEADLOCK_CONTENDERS = 2000;
 /** The number of children that stand for all, if the server cannot count descendants cheaply. */
 const SAMPLED_LEAVES = 4;
 /** The most memory for names that a search holds at a time. A step that needs more is given up. */
@@ -95,13 +100,12 @@ interface Folder {
 }
 
 interface SearchOptions extends Omit<InspectionOptions, "limit"> {
-  /** Whether the subtree is meant as a base path of service discovery, so that its empty children are services. */
-  readonly isServiceBase?: boolean;
+  readonly findsDeadlocks?: boolean;
 }
 
 /** @param top the root of the subtree */
-export function findRecipes({ isServiceBase, ...options }: SearchOptions, top: string): Promise<FoundRecipes> {
-  return new Search(startInspection({ ...options, limit: 1 }), top).run(isServiceBase ? [top] : []);
+export function findRecipes({ findsDeadlocks = false, ...options }: SearchOptions, top: string): Promise<FoundRecipes> {
+  return new Search(startInspection({ ...options, limit: 1 }), top).run(findsDeadlocks);
 }
 
 class Search {
@@ -111,7 +115,8 @@ class Search {
   readonly #queues: FoundQueue[] = [];
   readonly #groups: FoundGroup[] = [];
   readonly #jobs: FoundRecipes["jobs"] = [];
-  readonly #contenders: FoundContenders[] = [];
+  readonly #contenders = new Map<string, FoundContenders>();
+  #deadlocks: FoundRecipes["deadlocks"] = [];
   #stepsLeft = MAX_STEPS;
   #hasSkipped = false;
   #usedBytes = 0;
@@ -123,7 +128,7 @@ class Search {
     this.#top = top;
   }
 
-  async run(knownBases: readonly string[]): Promise<FoundRecipes> {
+  async run(findsDeadlocks: boolean): Promise<FoundRecipes> {
     const steps = new FairSteps<Step>();
     steps.add(() => this.#visit(this.#top, steps));
     while (!steps.isEmpty && this.#stepsLeft > 0) {
@@ -132,21 +137,40 @@ class Search {
       await Promise.all(batch.map((step) => this.#take(step)));
     }
     const bases = new Set(this.#services.flatMap(({ path, instances }) => (instances > 0 ? parentOf(path) : [])));
-    for (const base of knownBases) bases.add(base);
     const queueNodes = new Set(this.#queues.flatMap(({ path }) => Object.values(queueNodesOf(path, false))));
     const services = this.#services.filter(
       ({ path, instances }) => instances > 0 || (bases.has(parentOf(path)) && !queueNodes.has(path)),
     );
-    const locks = withSemaphoresJoined(this.#contenders.filter(({ type }) => type !== "election"));
+    const contenders = byPath([...this.#contenders.values()]);
+    const locks = contenders.filter(({ type }) => type !== "election");
+    if (findsDeadlocks) await this.#take(() => this.#findDeadlocks(locks));
     return {
       services: byPath(services),
       queues: byPath(this.#queues),
-      elections: byPath(this.#contenders.filter(({ type }) => type === "election")),
-      locks: byPath(locks),
+      elections: contenders.filter(({ type }) => type === "election"),
+      locks,
+      deadlocks: this.#deadlocks,
       groups: byPath(this.#groups),
       jobs: byPath(this.#jobs),
       isComplete: steps.isEmpty && !this.#hasSkipped,
     };
+  }
+
+  /** Only a lock with waiters can be in a cycle. The short queues come first, so that a long one does not crowd them out. */
+  async #findDeadlocks(locks: readonly FoundContenders[]): Promise<void> {
+    const paths: string[] = [];
+    let count = 0;
+    for (const { path, holders, waiting } of locks.toSorted((a, b) => a.waiting - b.waiting)) {
+      if (waiting === 0) continue;
+      count += holders + waiting;
+      if (count <= MAX_DEADLOCK_CONTENDERS) paths.push(path);
+      else this.#hasSkipped = true;
+    }
+    const { deadlocks, isComplete } = await inspectFoundLocks(this.#inspection.zk, paths, {
+      onContender: ({ path, holder }) => this.#useMemory(2 * bytesOfNames([path, holder])),
+    });
+    this.#deadlocks = deadlocks;
+    this.#hasSkipped ||= !isComplete;
   }
 
   async #take(step: Step): Promise<void> {
@@ -192,9 +216,7 @@ class Search {
       await this.#addQueue(queue, children);
     } else if (waiter !== undefined && (await this.#isEphemeral(path, waiter)) !== false) {
       await this.#addContenders(path, total);
-    } else if (
-      total === 0 ? stat.dataLength === 0 && stat.ephemeralOwner === 0n : await hasInstances(zk, path, names)
-    ) {
+    } else if (total === 0 ? stat.dataLength === 0 && stat.cversion !== 0 : await hasInstances(zk, path, names)) {
       this.#services.push({ path, instances: total });
     } else if (await this.#isGroup(path, children)) {
       await this.#addGroup(path, children);
@@ -251,16 +273,18 @@ class Search {
     return node?.stat == null ? undefined : node.stat.ephemeralOwner !== 0n;
   }
 
-  async #addContenders(path: string, count: number): Promise<void> {
-    if (count > MAX_SORTED_CONTENDERS) {
-      this.#contenders.push({ path, type: "lock", holders: 1, waiting: count - 1, holder: null });
+  async #addContenders(parent: string, count: number): Promise<void> {
+    const leases = await leasesAround(this.#inspection.zk, parent);
+    const path = leases ?? parent;
+    if (count > MAX_SORTED_CONTENDERS && leases === undefined) {
+      this.#contenders.set(path, { path, type: "lock", holders: 1, waiting: count - 1, holder: null });
       return;
     }
     this.#stepsLeft -= Math.floor(count / NAMES_PER_STEP);
     const { result } = await this.#withTemporaryMemory((inspection) => contendersView(inspection, path));
     const { type, total, holders, contenders } = result;
     const holder = contenders[0]?.data?.text ?? null;
-    if (total > 0) this.#contenders.push({ path, type, holders, waiting: total - holders, holder });
+    if (total > 0) this.#contenders.set(path, { path, type, holders, waiting: total - holders, holder });
   }
 
   /** Runs a read that does not keep the names that it lists, so that the next one can reuse their memory. */
@@ -335,18 +359,6 @@ class Search {
       throw error;
     }
   }
-}
-
-/** The waiters of a semaphore are in a mutex beside its leases. That mutex's holder has a waiting lease too. */
-function withSemaphoresJoined(locks: readonly FoundContenders[]): FoundContenders[] {
-  const remaining = new Map(locks.map((lock) => [lock.path, lock]));
-  for (const semaphore of locks.filter(({ type }) => type === "semaphore")) {
-    const mutex = remaining.get(semaphoreMutexOf(semaphore.path));
-    if (mutex?.type !== "lock") continue;
-    remaining.delete(mutex.path);
-    if (semaphore.waiting > 0) remaining.set(semaphore.path, { ...semaphore, waiting: mutex.holders + mutex.waiting });
-  }
-  return [...remaining.values()];
 }
 
 function byPath<Item extends { readonly path: string }>(items: Item[]): Item[] {

@@ -1,5 +1,13 @@
 import { childPath } from "@vivarium/client";
-import { type ContendersView, contendersView, type GroupView, groupView, isWaiter } from "./contender-views.ts";
+import { SEMAPHORE_NODES } from "../locks/semaphore.ts";
+import {
+  type ContendersView,
+  contendersView,
+  type GroupView,
+  groupView,
+  isWaiter,
+  leasesAround,
+} from "./contender-views.ts";
 import { type InspectionOptions, readEach, readIfExists, sampleChildren, startInspection } from "./inspection.ts";
 import { type JobView, jobView } from "./job-view.ts";
 import { type QueueView, queueAround, queueView, queueWith, SAMPLE_SIZE } from "./queue-view.ts";
@@ -21,6 +29,10 @@ export async function inspectNode(options: InspectionOptions, path: string): Pro
   if (children === null) return null;
   const job = await jobView(zk, path, children.stat);
   if (job !== null) return job;
+  const isSemaphoreRoot =
+    children.names.includes(SEMAPHORE_NODES.leases) && children.total <= Object.keys(SEMAPHORE_NODES).length;
+  const leases = await leasesAround(zk, isSemaphoreRoot ? childPath(path, SEMAPHORE_NODES.leases) : path);
+  if (leases !== undefined) return contendersView(inspection, leases);
   const queue = (await queueAround(zk, path)) ?? (await queueWith(zk, path, children));
   const samples = await readEach(children.names.slice(0, SAMPLES), (name) =>
     readIfExists(zk, childPath(path, name), MAX_INSTANCE_BYTES),

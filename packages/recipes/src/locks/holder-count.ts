@@ -45,6 +45,15 @@ export function semaphoreMutexOf(leases: string): string {
   return leases.slice(0, leases.lastIndexOf("/") + 1) + SEMAPHORE_NODES.mutex;
 }
 
+/**
+ * Returns the clients that wait for a semaphore, in order. Each has one node in its mutex. The first of them also has a
+ * node for each lease that it wants. If no lease is waiting, that client is just passing through the mutex.
+ */
+export function semaphoreWaiters<Node>(waitingLeases: readonly Node[], mutex: readonly Node[]): readonly Node[] {
+  if (mutex.length === 0) return waitingLeases;
+  return waitingLeases.length === 0 ? mutex.slice(1) : mutex;
+}
+
 /** Curator stores no limit. Its waiter takes the semaphore's mutex, creates a lease node, and keeps the mutex while it waits. */
 async function isWaitingLease(
   zk: ZooKeeper,

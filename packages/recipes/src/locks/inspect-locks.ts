@@ -14,7 +14,7 @@ import { checkChroot } from "../core/parents.ts";
 import { type Contender, contendersOf, type Member, NodeNames, WaitQueue } from "../locking/index.ts";
 import { isOwnershipName } from "../queues/claim.ts";
 import { type ContenderKind, parseContender } from "./contender-kinds.ts";
-import { countHolders, semaphoreMutexOf } from "./holder-count.ts";
+import { countHolders, semaphoreMutexOf, semaphoreWaiters } from "./holder-count.ts";
 import { MUTEX_NAMES } from "./mutex.ts";
 
 /** The names of all recipes and formats, for reading only. */
@@ -125,8 +125,14 @@ export async function inspectLocks(
       const count = await deadline.retry((limits) => countHolders(zk, { path, contenders }, limits));
       locks.push({ path, holders: contenders.slice(0, count), waiting: contenders.slice(count) });
     }
-    return { locks, deadlocks: findCycles(withoutSemaphoreMutexes(locks).filter(blocksWaiters)) };
+    return { locks, deadlocks: reportOf(locks).deadlocks };
   });
+}
+
+/** Finds the deadlocks among these locks. In the report, each semaphore is one lock, at the path of its leases. */
+export function reportOf(inspected: readonly InspectedLock[]): LockReport {
+  const locks = withoutSemaphoreMutexes(inspected);
+  return { locks, deadlocks: findCycles(locks.filter(blocksWaiters)) };
 }
 
 /** The waiters of a semaphore's mutex really wait for the holders of its leases, and not for the waiter that has the mutex. */
@@ -136,7 +142,10 @@ function withoutSemaphoreMutexes(locks: readonly InspectedLock[]): InspectedLock
     const mutex = byPath.get(mapKeyOf(semaphoreMutexOf(lock.path)));
     if (mutex === undefined) continue;
     byPath.delete(mapKeyOf(mutex.path));
-    byPath.set(mapKeyOf(lock.path), { ...lock, waiting: [...lock.waiting, ...mutex.waiting] });
+    byPath.set(mapKeyOf(lock.path), {
+      ...lock,
+      waiting: semaphoreWaiters(lock.waiting, [...mutex.holders, ...mutex.waiting]),
+    });
   }
   return [...byPath.values()];
 }
