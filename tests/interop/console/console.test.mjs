@@ -26,6 +26,7 @@ import { dataSteps } from "./data-steps.mjs";
 import { dialogSteps } from "./dialog-steps.mjs";
 import { editSteps } from "./edit-steps.mjs";
 import { errorSteps } from "./error-steps.mjs";
+import { lockSteps } from "./lock-steps.mjs";
 import { operatorSteps, superUser } from "./operator-steps.mjs";
 import { recipeSteps } from "./recipe-steps.mjs";
 import { searchSteps } from "./search-steps.mjs";
@@ -109,7 +110,15 @@ async function runSteps(t, start, allSteps) {
 // both servers.
 if (long && against.includes("apache")) {
   test("the console against apache", (t) =>
-    runSteps(t, startApache, { ...steps, ...dataSteps, ...dialogSteps, ...editSteps, ...recipeSteps, ...searchSteps }));
+    runSteps(t, startApache, {
+      ...steps,
+      ...dataSteps,
+      ...dialogSteps,
+      ...editSteps,
+      ...recipeSteps,
+      ...lockSteps,
+      ...searchSteps,
+    }));
 }
 
 const slowSteps = {
@@ -118,6 +127,7 @@ const slowSteps = {
   ...editSteps,
   ...operatorSteps,
   ...recipeSteps,
+  ...lockSteps,
   ...searchSteps,
   ...connectionSteps,
   ...tenantSteps,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatRelativeTime, formatSize } from "./format.ts";
+import { formatDateTime, formatRelativeTime, formatSize, formatTime } from "./format.ts";
 
 test("sizes have at most three digits, and one decimal below ten", () => {
   assert.deepEqual([0, 999, 1000, 1536, 20_480, 1 << 20].map(formatSize), [
@@ -18,4 +18,8 @@ test("relative times use the largest unit that fits", () => {
   assert.match(formatRelativeTime(0, 30_000), /^30 ?s.* ago$/);
   assert.match(formatRelativeTime(0, 300_000), /^5 ?m.* ago$/);
   assert.match(formatRelativeTime(0, 7_200_000), /^2 ?h.* ago$/);
+});
+
+test("a time of day names its time zone", () => {
+  for (const format of [formatDateTime, formatTime]) assert.match(format(0), /\d\d:\d\d:00 [A-Z]/);
 });

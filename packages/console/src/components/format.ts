@@ -38,8 +38,11 @@ export function formatDuration(ms: number): string {
   return formatCount(Math.floor(ms / 1000 / length), unit);
 }
 
-const dateTimeFormat = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
+/** Every time of day is in the browser's time zone, and names it. */
+const TIME = { hour: "2-digit", minute: "2-digit", second: "2-digit", timeZoneName: "short" } as const;
+
+const dateTimeFormat = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short", year: "numeric", ...TIME });
 export const formatDateTime = (ms: number): string => dateTimeFormat.format(ms);
 
-const timeFormat = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const timeFormat = new Intl.DateTimeFormat("en-GB", TIME);
 export const formatTime = (ms: number): string => timeFormat.format(ms);

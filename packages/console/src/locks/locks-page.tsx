@@ -1,13 +1,15 @@
-import type { Responses } from "@vivarium/gateway/responses";
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { SessionLink, WithAddresses } from "../clients/session-link.tsx";
-import { formatRelativeTime } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
+import { Time } from "../components/time.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
+import { describeDeadlock } from "../overview/problems.ts";
+import { FailedSearch } from "../recipes/base-path.tsx";
 import { currentRoute, linkToNode } from "../router.ts";
+import { Handovers, type TimedLock } from "./handovers.ts";
 
-type Contender = Responses["locks"]["locks"][number]["holders"][number];
+type Contender = TimedLock["holders"][number];
 
 const POLL_INTERVAL_MS = 2000;
 /** The number of holders or waiters shown before the list is expanded. */
@@ -25,11 +27,15 @@ export function LocksPage() {
   const { path: selected } = currentRoute.value;
   const [isLimited, setLimited] = useState(false);
   const path = isLimited ? selected : "/";
+  const handovers = useRef(new Handovers());
   const {
     value: latest,
     problem,
     isLoading,
-  } = usePolled(path, POLL_INTERVAL_MS, (signal) => getJson("locks", { path, query: { recursive: true }, signal }));
+  } = usePolled(path, POLL_INTERVAL_MS, async (signal) => {
+    const report = await getJson("locks", { path, query: { recursive: true }, signal });
+    return { ...report, locks: handovers.current.observe(report.locks, Date.now()) };
+  });
   const value = isLoading ? undefined : latest;
   const locks = value?.locks ?? [];
   const shown = [...locks.flatMap(({ holders }) => holders), ...locks.flatMap(({ waiting }) => waiting)];
@@ -53,7 +59,11 @@ export function LocksPage() {
           </button>
         )}
       </div>
-      {isLoading ? <Loading>Scanning for locks…</Loading> : problem !== undefined && <p class="problem">{problem}</p>}
+      {isLoading ? (
+        <Loading>Scanning for locks…</Loading>
+      ) : (
+        <FailedSearch problem={problem} hasResult={value !== undefined} />
+      )}
       {value?.isComplete === false && (
         <p class="hint">
           The tree is too large to scan completely, or you may not read all of it. Select a deeper node, and show only
@@ -62,8 +72,7 @@ export function LocksPage() {
       )}
       {value?.deadlocks.map((cycle) => (
         <p key={cycle[0]?.waitsFor} class="conflict" role="alert">
-          <strong>Deadlock:</strong> {cycle.map(({ holder, waitsFor }) => `${holder} waits for ${waitsFor}`).join(", ")}
-          .
+          <strong>Deadlock:</strong> {describeDeadlock(cycle)}
         </p>
       ))}
       {!!value?.deadlocks.length && (
@@ -74,6 +83,11 @@ export function LocksPage() {
       )}
       {value?.locks.length === 0 && (
         <p class="muted">No locks were found. This view shows the locks, elections and semaphores of all clients.</p>
+      )}
+      {locks.length > 0 && (
+        <p class="hint">
+          ZooKeeper records when a lock was requested. When it was acquired is known only if this page saw the handover.
+        </p>
       )}
       <WithAddresses sessions={shown.map(({ session }) => session)}>
         <div class="cards locks">
@@ -86,7 +100,7 @@ export function LocksPage() {
   );
 }
 
-function LockCard({ path, holders, waiting }: Responses["locks"]["locks"][number]) {
+function LockCard({ path, holders, waiting }: TimedLock) {
   const [holdersTitle, waitingTitle] = TITLES[holders[0]?.kind ?? ""] ?? ["Held by", "Waiting"];
   return (
     <section class="panel" aria-label={path}>
@@ -110,14 +124,16 @@ function Contenders({ title, all }: { readonly title: string; readonly all: read
   const visibleContenders = showsAll ? all : all.slice(0, MAX_SHOWN);
   return (
     <dl class="details">
-      {visibleContenders.map(({ path, kind, holder, session, since }, nth) => (
+      {visibleContenders.map(({ path, kind, holder, session, since, acquiredMs }, nth) => (
         <div key={path}>
           <dt>{nth === 0 ? title : ""}</dt>
           <dd>
             <a href={linkToNode(path)}>{holder || "(no name)"}</a>
             {kind === "shared" && <span class="tag">shared</span>}
             <SessionLink session={session === "0x0" ? null : session} />
-            <span class="muted">{formatRelativeTime(since, Date.now())}</span>
+            <span class="muted">
+              {acquiredMs === undefined ? "requested" : "acquired"} <Time ms={acquiredMs ?? since} />
+            </span>
           </dd>
         </div>
       ))}

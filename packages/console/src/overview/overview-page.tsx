@@ -1,17 +1,27 @@
 import type { Responses } from "@vivarium/gateway/responses";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { formatCount, formatDateTime } from "../components/format.ts";
+import { formatCount } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
+import { Time } from "../components/time.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
-import { BasePathField, IncompleteSearch } from "../recipes/base-path.tsx";
+import { BasePathField, FailedSearch, IncompleteSearch } from "../recipes/base-path.tsx";
+import { ForgetButton } from "../recipes/forget-button.tsx";
+import { type Service, withKnownServices, withoutForgotten } from "../recipes/known-services.ts";
 import { linkTo, linkToNode } from "../router.ts";
 import { FirstSteps } from "./first-steps.tsx";
 import { foldLocks } from "./lock-rows.ts";
-import { applicationProblems, ensembleProblems, nameOfServer, type Problem, toneOfServer } from "./problems.ts";
+import {
+  applicationProblems,
+  ensembleProblems,
+  nameOfServer,
+  type Problem,
+  toneOfServer,
+  uncheckedParts,
+} from "./problems.ts";
 
-type Found = Responses["overview"];
+type Found = Omit<Responses["overview"], "services"> & { readonly services: Service[] };
 
 const POLL_INTERVAL_MS = 3000;
 /** The number of rows in a list before it is expanded. */
@@ -19,8 +29,8 @@ const MAX_SHOWN = 8;
 const SOUGHT = "services, queues, leaders, groups, held locks or cluster jobs";
 
 async function search(path: string, signal: AbortSignal): Promise<Found & { readonly isEmpty: boolean }> {
-  const found = await getJson("overview", { path, signal });
-  const mayBeEmpty = path === "/" && found.isComplete;
+  const found = await withKnownServices(await getJson("overview", { path, signal }), path, signal);
+  const mayBeEmpty = path === "/" && found.isComplete && found.services.length === 0;
   const root = mayBeEmpty ? await getJson("children", { path, query: { limit: 2 }, signal }) : undefined;
   return { ...found, isEmpty: root?.children.every(({ name }) => name === "zookeeper") ?? false };
 }
@@ -33,7 +43,9 @@ export function OverviewPage({ base }: { readonly base: string }) {
   const metrics = usePolled("metrics", POLL_INTERVAL_MS, (signal) => getJson("ensemble/metrics", { signal }), {
     keepsRate: true,
   });
-  const { value: found, problem, isLoading } = usePolled(base, POLL_INTERVAL_MS, (signal) => search(base, signal));
+  const { value, problem, isLoading } = usePolled(base, POLL_INTERVAL_MS, (signal) => search(base, signal));
+  const found = value && { ...value, services: withoutForgotten(value.services) };
+  const unchecked = uncheckedParts(ensemble.value, metrics.problem ?? metrics.value, found?.queues ?? []);
   const problems = [
     ...(ensemble.problem === undefined ? [] : [{ text: ensemble.problem }]),
     ...ensembleProblems(ensemble.value, metrics.value),
@@ -48,10 +60,15 @@ export function OverviewPage({ base }: { readonly base: string }) {
         <span class="spacer" />
         <BasePathField view="overview" base={base} />
       </div>
-      <Problems problems={problems} />
-      {ensemble.value !== undefined && <Servers servers={ensemble.value.servers} />}
+      <Panel title="Problems" rows={problems} isAlarming>
+        {describeProblem}
+      </Panel>
+      <Panel title="Not checked" rows={unchecked}>
+        {describeProblem}
+      </Panel>
+      {ensemble.value !== undefined && ensemble.problem === undefined && <Servers servers={ensemble.value.servers} />}
       {isLoading && <Loading>{`Searching for ${SOUGHT}…`}</Loading>}
-      {problem !== undefined && <p class="problem">{problem}</p>}
+      <FailedSearch problem={problem} hasResult={found !== undefined} />
       {found?.isComplete === false && <IncompleteSearch />}
       <div class="cards">
         {found?.isEmpty ? <FirstSteps servers={connectString} /> : found && <Recipes found={found} base={base} />}
@@ -60,16 +77,12 @@ export function OverviewPage({ base }: { readonly base: string }) {
   );
 }
 
-function Problems({ problems }: { readonly problems: readonly Problem[] }) {
+function describeProblem({ path, view, text }: Problem) {
   return (
-    <Panel title="Problems" rows={problems} isAlarming>
-      {({ path, text }) => (
-        <span>
-          <a href={path === undefined ? linkTo({ view: "ensemble" }) : linkToNode(path)}>{path ?? text}</a>
-          {path !== undefined && ` ${text}`}
-        </span>
-      )}
-    </Panel>
+    <span class="finding">
+      <a href={path === undefined ? linkTo({ view: view ?? "ensemble" }) : linkToNode(path)}>{path ?? text}</a>
+      {path !== undefined && ` ${text}`}
+    </span>
   );
 }
 
@@ -115,8 +128,9 @@ function Recipes({ found, base }: { readonly found: Found; readonly base: string
   return (
     <>
       <Panel title="Services" rows={mostFirst(services, ({ instances }) => Number(instances === 0))}>
-        {({ path, instances }) => (
+        {({ path, instances, isRemembered }) => (
           <NodeRow path={path}>
+            {isRemembered && <ForgetButton path={path} />}
             <span class={instances === 0 ? "tag danger" : "muted"}>{formatCount(instances, "instance")}</span>
           </NodeRow>
         )}
@@ -173,7 +187,9 @@ function Recipes({ found, base }: { readonly found: Found; readonly base: string
       <Panel title="Cluster jobs" rows={jobs}>
         {({ path, lastRunMs }) => (
           <NodeRow path={path}>
-            <span class="muted">last run {formatDateTime(lastRunMs)}</span>
+            <span class="muted">
+              last run <Time ms={lastRunMs} showsDate />
+            </span>
           </NodeRow>
         )}
       </Panel>
@@ -228,7 +244,7 @@ function Panel<Row extends { readonly path?: string }>({
       </header>
       <ul>
         {shown.map((row, index) => (
-          <li key={isAlarming ? index : row.path}>{children(row)}</li>
+          <li key={"text" in row ? index : row.path}>{children(row)}</li>
         ))}
       </ul>
       {shown.length < rows.length && (

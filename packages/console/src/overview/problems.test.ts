@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ensembleProblems, toneOfServer } from "./problems.ts";
+import { ensembleProblems, toneOfServer, uncheckedParts } from "./problems.ts";
 
 const full = (limit: string, loadBytes = 3) => ({
   [`zk_${limit}_client_load_bytes`]: loadBytes,
@@ -33,3 +33,10 @@ for (const [state, isServing, tone] of [
     assert.equal(toneOfServer({ state, isServing }), tone);
   });
 }
+
+test("a server without metrics and a queue without counts are listed as not checked", () => {
+  const servers = [1, 2].map((id) => ({ id, client: `zk${id}:2181`, isServing: true, metrics: {} }));
+  const queue = { path: "/q", items: null, running: null, dead: 0, stalledMs: null };
+  const parts = uncheckedParts({ servers, problems: [] }, { servers: servers.slice(1) }, [queue]);
+  assert.match(parts.map(({ text }) => text).join("|"), /^[^|]+ of Server 1: [^|]+\|may be stalled[^|]+$/);
+});

@@ -2,10 +2,12 @@ import { failoverShortfalls } from "@vivarium/core/base";
 import type { Responses } from "@vivarium/gateway/responses";
 import { formatCount, formatDuration } from "../components/format.ts";
 
-/** Something that needs an operator. It is about the znode at `path`, or else about the ensemble. */
+/** Something that needs an operator. It is about the znode at `path`, or else about `view`. */
 export interface Problem {
   readonly text: string;
   readonly path?: string;
+  /** Default: the ensemble. */
+  readonly view?: "locks";
 }
 
 type Member = Pick<Responses["ensemble"]["servers"][number], "id" | "client">;
@@ -49,13 +51,46 @@ export function ensembleProblems(ensemble: Ensemble | undefined, metrics: Metric
 export const describeStall = (stalledMs: number): string =>
   `is stalled: an item has been due for ${formatDuration(stalledMs)}, and none is running`;
 
+type Found = Responses["overview"];
+
+export const describeDeadlock = (cycle: Found["deadlocks"][number]): string =>
+  `${cycle.map(({ holder, session, waitsFor }) => `${holder || session} waits for ${waitsFor}`).join(", ")}.`;
+
 export function applicationProblems({
   services,
   queues,
-}: Pick<Responses["overview"], "services" | "queues">): Problem[] {
+  deadlocks,
+}: Pick<Found, "services" | "queues" | "deadlocks">): Problem[] {
   return [
+    ...deadlocks.map((cycle) => ({ view: "locks" as const, text: `Deadlock: ${describeDeadlock(cycle)}` })),
     ...services.flatMap(({ path, instances }) => (instances === 0 ? { path, text: "has no instances" } : [])),
     ...queues.flatMap(({ path, stalledMs }) => (stalledMs === null ? [] : { path, text: describeStall(stalledMs) })),
     ...queues.flatMap(({ path, dead }) => (dead ? { path, text: `has ${formatCount(dead, "dead item")}` } : [])),
+  ];
+}
+
+/**
+ * Lists the checks that lack their data, so that an overview without problems is not taken for a healthy one.
+ * @param metrics the error message, if the request failed
+ */
+export function uncheckedParts(
+  ensemble: Ensemble | undefined,
+  metrics: Metrics | string | undefined,
+  queues: Found["queues"],
+): Problem[] {
+  const subject = "Digest alarms and memory";
+  const silent =
+    typeof metrics === "object"
+      ? (ensemble?.servers ?? []).filter(({ id }) => !metrics.servers.some((each) => each.id === id))
+      : [];
+  return [
+    ...(typeof metrics === "string" ? [{ text: `${subject}: the metrics could not be read. ${metrics}` }] : []),
+    ...silent.map((server) => ({ text: `${subject} of ${nameOfServer(server)}: its metrics could not be read.` })),
+    ...queues.flatMap(({ path, dead }) =>
+      dead === null ? { path, text: "may have dead items: you may not list them" } : [],
+    ),
+    ...queues.flatMap(({ path, items }) =>
+      items === null ? { path, text: "may be stalled: its items could not be counted" } : [],
+    ),
   ];
 }

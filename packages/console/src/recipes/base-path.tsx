@@ -24,3 +24,20 @@ export function IncompleteSearch() {
     </p>
   );
 }
+
+/** Shows why the latest search failed, if it did. */
+export function FailedSearch({
+  problem,
+  hasResult,
+}: {
+  readonly problem: string | undefined;
+  readonly hasResult: boolean;
+}) {
+  if (problem === undefined) return null;
+  return (
+    <p class="problem">
+      {hasResult && "This page is not up to date. "}
+      {problem}
+    </p>
+  );
+}

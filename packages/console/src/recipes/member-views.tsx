@@ -101,7 +101,7 @@ export function ContendersPanel({ view: { type, total, holders, contenders }, on
       summary={`${formatCount(holders, holder)}, ${formatCount(total - holders, waiter)}`}
       rows={contenders}
       total={total}
-      columns={[roleColumn, dataColumn("Data"), CLIENT_COLUMN, ageColumn("Joined")]}
+      columns={[roleColumn, dataColumn("Data"), CLIENT_COLUMN, ageColumn("Joined the queue")]}
       onShowMore={onShowMore}
     >
       {type === "lock" && !contenders.some(({ isShared }) => isShared) && (

@@ -1,7 +1,8 @@
 /** The table in which each view lists its nodes, and the cells that they share. */
 import type { ComponentChildren } from "preact";
 import { SessionLink } from "../clients/session-link.tsx";
-import { formatDateTime, formatRelativeTime, formatSize } from "../components/format.ts";
+import { formatSize } from "../components/format.ts";
+import { Time } from "../components/time.tsx";
 import { isSecret } from "../node/data-formats.ts";
 import { linkToNode } from "../router.ts";
 import type { NodeSummary } from "./views.ts";
@@ -78,16 +79,6 @@ export function DataPreview({ node: { path, data } }: { readonly node: NodeSumma
   if (data.text === null) return <span class="muted">binary, {formatSize(data.sizeBytes)}</span>;
   const text = data.isTruncated ? `${data.text}…` : data.text;
   return <code title={text}>{text}</code>;
-}
-
-export function Time({ ms }: { readonly ms: number | null | undefined }) {
-  // A client chooses the due time of an item, and it may be no valid date.
-  if (ms === null || ms === undefined || Number.isNaN(new Date(ms).getTime())) return <span class="muted">–</span>;
-  return (
-    <span class="muted" title={formatDateTime(ms)}>
-      {formatRelativeTime(ms, Date.now())}
-    </span>
-  );
 }
 
 export const dataColumn = (title: string): Column<NodeSummary> => ({

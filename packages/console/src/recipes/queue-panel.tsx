@@ -3,6 +3,8 @@ import { useState } from "preact/hooks";
 import { SessionLink, WithAddresses } from "../clients/session-link.tsx";
 import { Dialog, openDialog } from "../components/dialog.tsx";
 import { attempt, notify } from "../components/notices.tsx";
+import { useIsSettled } from "../components/stray-clicks.ts";
+import { Time } from "../components/time.tsx";
 import { deleteNode } from "../gateway/nodes.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { describeStall } from "../overview/problems.ts";
@@ -10,7 +12,7 @@ import { currentRoute, linkToNode } from "../router.ts";
 import { BulkDialog } from "./bulk-dialog.tsx";
 import { DELETE, RETRY, retryDeadLetter } from "./dead-letters.ts";
 import type { ViewProps } from "./member-views.tsx";
-import { ageColumn, type Column, DataPreview, dataColumn, NodeLink, NodeTable, Time } from "./node-table.tsx";
+import { ageColumn, type Column, DataPreview, dataColumn, NodeLink, NodeTable } from "./node-table.tsx";
 import { ITEM_STATES, type Item, type ItemState, type QueueView } from "./views.ts";
 
 const itemName = ({ id, path }: Item): string => id ?? `#${Number(/\d{1,10}$/.exec(path)?.[0])}`;
@@ -62,7 +64,7 @@ export function QueuePanel({ view, onShowMore, onChanged }: ViewProps<QueueView>
   const { total, items } = view[state];
   const actions: Column<Item> = {
     title: "Actions",
-    cell: (item) => <DeadLetterActions queue={path} item={item} onChanged={onChanged} />,
+    cell: (item, index) => <DeadLetterActions queue={path} item={item} index={index} onChanged={onChanged} />,
   };
   const hasActions = state === "dead" && signInStatus.value.isWritable;
   return (
@@ -141,10 +143,12 @@ function BulkActions({
 interface ActionsProps {
   readonly queue: string;
   readonly item: Item;
+  readonly index: number;
   readonly onChanged: () => void;
 }
 
-function DeadLetterActions({ queue, item, onChanged }: ActionsProps) {
+function DeadLetterActions({ queue, item, index, onChanged }: ActionsProps) {
+  const isSettled = useIsSettled(index);
   const [isBusy, setBusy] = useState(false);
   const name = itemName(item);
   const retry = async () => {
@@ -171,7 +175,7 @@ function DeadLetterActions({ queue, item, onChanged }: ActionsProps) {
       <button
         type="button"
         aria-label={`Retry ${name}`}
-        disabled={isBusy || isInvalid(item)}
+        disabled={isBusy || !isSettled || isInvalid(item)}
         onClick={() => void retry()}
       >
         Retry

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { formatDateTime } from "../components/format.ts";
+import { Time } from "../components/time.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
 import { ContendersPanel, GroupPanel, ServicePanel } from "./member-views.tsx";
@@ -39,7 +39,9 @@ function JobPanel({ lastRunMs }: { readonly lastRunMs: number }) {
     <section class="panel recipe" aria-label="Cluster job">
       <header>
         <h2>Cluster job</h2>
-        <span>Last run {formatDateTime(lastRunMs)}</span>
+        <span>
+          Last run <Time ms={lastRunMs} showsDate />
+        </span>
       </header>
       <p class="hint">This is the last tick that a process has claimed. Whether the job succeeded is not recorded.</p>
     </section>

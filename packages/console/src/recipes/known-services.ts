@@ -1,0 +1,69 @@
+/**
+ * Remembers the services that this tab has seen. The server deletes a service's node soon after its last instance has
+ * gone, and ZooKeeper then has no trace of the service.
+ */
+import { effect } from "@preact/signals";
+import type { Responses } from "@vivarium/gateway/responses";
+import { getJson } from "../gateway/nodes.ts";
+import { gatewayUrl } from "../gateway/request.ts";
+import { identitySignal, signInStatus } from "../gateway/sign-in.ts";
+
+type Search = Responses["services"];
+
+export interface Service extends Readonly<Search["services"][number]> {
+  /** Whether it is known only from an earlier search. */
+  readonly isRemembered?: boolean;
+}
+
+const STORAGE_KEY = `vivarium.services ${gatewayUrl}`;
+const MAX_REMEMBERED = 2000;
+/** The most services that are looked up one by one after an incomplete search. */
+const MAX_LOOKUPS = 50;
+
+/** The path of each service, and the user who last saw it. The one seen longest ago comes first. */
+const known = identitySignal<ReadonlyMap<string, string | null>>(new Map());
+
+// A browser can deny the storage, or have no space in it. The services are then remembered until the next reload.
+try {
+  known.value = new Map(JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? "[]"));
+} catch {}
+effect(() => {
+  const json = JSON.stringify([...known.value]);
+  try {
+    sessionStorage.setItem(STORAGE_KEY, json);
+  } catch {}
+});
+
+export function forgetService(path: string): void {
+  known.value = new Map([...known.value].filter(([other]) => other !== path));
+}
+
+/** Omits the services that the user has forgotten since the search. */
+export function withoutForgotten(services: readonly Service[]): Service[] {
+  return services.filter(({ path, isRemembered }) => !isRemembered || known.value.has(path));
+}
+
+/** Remembers the services of a search below `base`, and adds the remembered ones that it has not found. */
+export async function withKnownServices<Found extends Search>(
+  found: Found,
+  base: string,
+  signal: AbortSignal,
+): Promise<Omit<Found, "services"> & { readonly services: Service[] }> {
+  signal.throwIfAborted();
+  const { user } = signInStatus.peek();
+  const current = new Map(found.services.map(({ path }) => [path, user]));
+  const others = [...known.peek()].filter(([path]) => !current.has(path));
+  known.value = new Map([...others, ...current].slice(-MAX_REMEMBERED));
+  // The user can change while the page is not loaded, which does not reset `known`.
+  const missing = others.filter(
+    ([path, seenBy]) => (seenBy === null || seenBy === user) && (base === "/" || `${path}/`.startsWith(`${base}/`)),
+  );
+  const services: Service[] = [...found.services];
+  for (const [path] of found.isComplete ? missing : missing.slice(-MAX_LOOKUPS)) {
+    const search = found.isComplete ? undefined : await getJson("services", { path, signal });
+    const service = search?.services.find((each) => each.path === path);
+    if (service !== undefined) services.push(service);
+    else if (search?.isComplete !== false) services.push({ path, instances: 0, isRemembered: true });
+  }
+  return { ...found, services: services.sort((a, b) => (a.path < b.path ? -1 : 1)) };
+}
