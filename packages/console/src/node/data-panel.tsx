@@ -162,7 +162,7 @@ export function DataPanel({ node, error, reload }: DataPanelProps) {
       </header>
       {isWritable && obstacle !== undefined && <p class={draft === undefined ? "hint" : "conflict"}>{obstacle}</p>}
       {isReadable && editing.isStale && <Conflict node={node} editing={editing} onCompare={() => setWantsDiff(true)} />}
-      {editing.isInDoubt && !editing.isStale && (
+      {editing.isInDoubt && !editing.isStale && obstacle === undefined && (
         <p class="conflict" role="status">
           It is not known whether the data was saved. Your changes are kept, and it is safe to save again.
         </p>
