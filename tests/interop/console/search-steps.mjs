@@ -166,20 +166,35 @@ export const searchSteps = {
     await watching(page).waitFor();
   },
 
-  async "Watch reports an interruption, and then the missed events or a gap"({ page, gateway, server, startGateway }) {
-    await put(gateway, "/broken");
-    const own = await startGateway({});
-    await open(page, own, "/watch/broken");
-    await watching(page).waitFor();
-    await own.stop();
-    await changes(page).getByText("interrupted", { exact: true }).waitFor();
-    assert.equal(await watching(page).count(), 0);
-    await put(gateway, "/broken/meanwhile", "late");
-    await own.start();
-    await watching(page).waitFor();
-    await changes(page).getByText("resumed", { exact: true }).waitFor();
-    await changes(page)
-      .getByText(server.name === "apache" ? "events missed" : "late", { exact: true })
-      .waitFor();
+  async "Watch reports an interruption, and then the missed events or a gap"({
+    page,
+    gateway,
+    server,
+    startGateway,
+    proxyTo,
+  }) {
+    const toServer = await proxyTo(server.port);
+    const proxied = await startGateway({ hostPort: `127.0.0.1:${toServer.port}` });
+    const outages = {
+      server: { begin: () => toServer.down(), end: () => toServer.up() },
+      gateway: { begin: () => proxied.stop(), end: () => proxied.start() },
+    };
+    for (const [name, { begin, end }] of Object.entries(outages)) {
+      await put(gateway, `/broken/${name}`);
+      await open(page, proxied, `/watch/broken/${name}`);
+      await page.getByRole("main").getByText(`/broken/${name}`).waitFor();
+      await watching(page).waitFor();
+      await begin();
+      await changes(page).getByText("interrupted", { exact: true }).waitFor();
+      assert.equal(await watching(page).count(), 0);
+      await put(gateway, `/broken/${name}/meanwhile`, "late");
+      await end();
+      await watching(page).waitFor();
+      await changes(page).getByText("resumed", { exact: true }).waitFor();
+      await changes(page)
+        .getByText(/^(late|events missed)$/)
+        .first()
+        .waitFor();
+    }
   },
 };

@@ -83,8 +83,7 @@ function statusOf(
       "You may not read this node, so its changes are not reported. Only descendants that you may read can appear. Sign in as a user with read permission.",
     ];
   }
-  // The stream stays open while the gateway has no server.
-  if (state === "interrupted" || !isReachable.value || !signInStatus.value.isConnected) {
+  if (state === "interrupted" || !isReachable.value) {
     return ["interrupted", `No events are arriving. ${problem ?? ""} Reconnecting automatically.`];
   }
   if (state === "connecting" || (access.value ?? access.problem) === undefined)
