@@ -297,6 +297,11 @@ test("stored tenants keep their members, limits and removal", () =>
     await anonymous.getData("/teams/web/config");
   }));
 
+test("the original path in an export of the console is read", async () => {
+  const file = join(FIXTURES, ADDITIONS, "console-export.json");
+  assert.equal(entriesOf(await parseTreeFile(readFileSync(file), file), file).get("")?.exportedFrom, "/shop/config");
+});
+
 test("the record of a rollback is read", async () => {
   const directory = join(FIXTURES, ADDITIONS, "rollback");
   assert.equal(await storage.readRollback(disk, { snapshots: directory, logs: directory }), 1);

@@ -96,6 +96,8 @@ interface RouteDescription {
   readonly isSafe?: boolean;
   /** Marks a route that shows only status or signs in, and must answer before the gateway has checked its identity. */
   readonly isStatus?: boolean;
+  /** Marks a route whose body carries znode data in Base64, and may therefore be larger than a znode. */
+  readonly hasEncodedData?: boolean;
   readonly summary: string;
   /** The request headers that the route uses. */
   readonly headers?: Readonly<Record<string, HeaderDoc>>;

@@ -137,7 +137,7 @@ function handlerOf(
     const path = route.takesNodePath === true ? pathOf(c.req.path.slice(route.address.length), { isRead }) : "/";
     const query = url.includes("?") ? validate(route.query, queryOf(url), "The query") : defaultQuery();
     const hasBody = (headers["content-length"] ?? "0") !== "0" || "transfer-encoding" in headers;
-    const bytes = route.body !== undefined || hasBody ? await exchange.body() : undefined;
+    const bytes = route.body !== undefined || hasBody ? await exchange.body(route) : undefined;
     if (route.body === undefined && bytes !== undefined && bytes.length > 0) {
       throw new Problem(
         400,

@@ -1,9 +1,9 @@
 import { type BatchLimits, batches, toError } from "@vivarium/core/base";
 import { type ACL, OPEN_ACL_UNSAFE, Perms, parentOf } from "@vivarium/core/protocol";
 import { byPath, type Change, type NodeChange, resumes } from "./changes.ts";
-import { grants, sameAcl } from "./entry.ts";
+import { type Entry, grants, sameAcl } from "./entry.ts";
 import { raiseSequence } from "./sequences.ts";
-import { asTemporary } from "./temporary-acl.ts";
+import { asTemporary, isTemporary } from "./temporary-acl.ts";
 import { type NodeStat, type TreeStore, TreeSyncError, type Write } from "./tree-store.ts";
 
 export interface ApplyOptions {
@@ -106,7 +106,8 @@ async function applyBatch(store: TreeStore, batch: readonly NodeChange[], advanc
   const changes = await recheck(store, batch);
   advance(batch.length - changes.length);
   const applyOne = async (change: NodeChange) => {
-    if (change.what !== "acl") await store.commit([writeOf(change)]);
+    if (change.what === "create") await create(store, change.path, change.after);
+    else if (change.what !== "acl") await store.commit([writeOf(change)]);
     else await store.setAcl(change.path, change.after.acl ?? OPEN_ACL_UNSAFE, change.before.stat.aversion);
     advance(1);
   };
@@ -122,6 +123,30 @@ async function applyBatch(store: TreeStore, batch: readonly NodeChange[], advanc
     // The multi may only have been too large. Otherwise, this stops at the change that fails.
     for (const change of changes) await applyBatch(store, [change], advance);
   }
+}
+
+/**
+ * Creates a node. A create also carries the ACL, so the largest data fits only into a separate write. If that write is
+ * refused too, the node is deleted again.
+ */
+async function create(store: TreeStore, path: string, entry: Entry): Promise<void> {
+  const { data, acl = OPEN_ACL_UNSAFE } = entry;
+  try {
+    return await store.commit([{ op: "create", path, entry }]);
+  } catch (error) {
+    if (data === null || store.refusalOf(error) !== "BADARGUMENTS") throw error;
+  }
+  const isWritable = grants(acl, Perms.WRITE);
+  const firstAcl = isWritable ? acl : asTemporary(withGrant(acl, Perms.WRITE | Perms.ADMIN, await store.caller?.()));
+  await store.commit([{ op: "create", path, entry: { ...entry, data: null, acl: firstAcl } }]);
+  try {
+    await store.commit([{ op: "set", path, data, version: 0 }]);
+  } catch (error) {
+    if (store.refusalOf(error) !== undefined) await store.commit([{ op: "delete", path, version: 0 }]);
+    throw error;
+  }
+  // An ACL that was already temporary is replaced in the last phase.
+  if (!isWritable && !isTemporary(acl)) await store.setAcl(path, acl, 0);
 }
 
 /**

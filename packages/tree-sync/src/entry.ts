@@ -14,6 +14,8 @@ export interface Entry {
   readonly lifetime?: Lifetime | undefined;
   /** The number of the next sequential child. Undefined if no child was ever deleted and none has a sequence number. */
   readonly sequence?: number | undefined;
+  /** The absolute path that the node had. The console records it for the root, and offers it as the destination. */
+  readonly exportedFrom?: string;
 }
 
 /** Whether the server deletes a node automatically: never, as a container, or after a time to live (TTL). */

@@ -67,16 +67,18 @@ function yamlText(yaml: Pick<typeof import("yaml"), "stringify" | "parseDocument
 }
 
 /** Returns the shortest form of an entry. Text data with default settings is written as a plain string. */
-function serializeEntry({ data, acl, lifetime, sequence }: Entry): string | null | Fields {
+function serializeEntry({ data, acl, lifetime, sequence, exportedFrom }: Entry): string | null | Fields {
   const fields = dataFields(data);
   const isPersistent = lifetime === undefined || lifetime === "persistent";
-  if (isPersistent && [acl, sequence, fields.encoding].every((field) => field === undefined)) return fields.data;
+  if (isPersistent && [acl, sequence, exportedFrom, fields.encoding].every((field) => field === undefined))
+    return fields.data;
   return {
     ...fields,
     ...(acl === undefined ? {} : { acl: acl.map(aclEntryText) }),
     ...(lifetime === "container" ? { container: true } : {}),
     ...(typeof lifetime === "object" ? { ttl: lifetime.ttlMs } : {}),
     ...(sequence === undefined ? {} : { sequence }),
+    ...(exportedFrom === undefined ? {} : { exportedFrom }),
   };
 }
 
@@ -190,7 +192,7 @@ export function entriesOf(document: unknown, file: string): Map<string, Entry> {
 const isMap = (value: unknown): value is Fields =>
   typeof value === "object" && value !== null && Object.getPrototypeOf(value) === Object.prototype;
 
-const FIELDS = new Set(["data", "encoding", "acl", "container", "ttl", "sequence", "content", "acls"]);
+const FIELDS = new Set(["data", "encoding", "acl", "container", "ttl", "sequence", "exportedFrom", "content", "acls"]);
 
 function entryOf(serialized: unknown, where: string): Entry {
   if (!isMap(serialized) || Object.keys(serialized).length === 0)
@@ -210,7 +212,14 @@ function entryOf(serialized: unknown, where: string): Entry {
     acl: acls === undefined ? readAcl(acl, where) : readZkShellAcl(acls, where),
     lifetime: readLifetime(serialized, where),
     sequence: readSequence(serialized["sequence"], where),
+    ...readOrigin(serialized, where),
   };
+}
+
+function readOrigin({ exportedFrom }: Fields, where: string): Pick<Entry, "exportedFrom"> {
+  if (exportedFrom === undefined) return {};
+  if (typeof exportedFrom === "string" && pathProblem(exportedFrom) === undefined) return { exportedFrom };
+  throw new TreeSyncError(`${where}: exportedFrom must be an absolute path, not ${JSON.stringify(exportedFrom)}.`);
 }
 
 function readSequence(sequence: unknown, where: string): number | undefined {

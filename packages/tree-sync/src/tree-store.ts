@@ -43,8 +43,11 @@ export interface TreeStore {
   setAcl(path: string, acl: readonly ACL[], aversion: number): Promise<void>;
   /** Returns `auth` if the session is authenticated, or else its `ip` identity if that is known. */
   caller?(): Promise<ACL["id"] | undefined>;
-  /** Says why a request was refused. Returns undefined if the request may have taken effect. */
-  refusalOf(error: unknown): "NONODE" | "NOAUTH" | "other" | undefined;
+  /**
+   * Says why a request was refused. BADARGUMENTS includes a request that is too large.
+   * Returns undefined if the request may have taken effect.
+   */
+  refusalOf(error: unknown): "NONODE" | "NOAUTH" | "BADARGUMENTS" | "other" | undefined;
   /** Returns the message to show for a failure. */
   describe(error: Error): string;
   showProgress?(done: number, label: string, total: number): void;

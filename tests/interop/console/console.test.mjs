@@ -26,6 +26,7 @@ import { dataSteps } from "./data-steps.mjs";
 import { dialogSteps } from "./dialog-steps.mjs";
 import { editSteps } from "./edit-steps.mjs";
 import { errorSteps } from "./error-steps.mjs";
+import { importSteps } from "./import-steps.mjs";
 import { lockSteps } from "./lock-steps.mjs";
 import { operatorSteps, superUser } from "./operator-steps.mjs";
 import { recipeSteps } from "./recipe-steps.mjs";
@@ -115,6 +116,7 @@ if (long && against.includes("apache")) {
       ...dataSteps,
       ...dialogSteps,
       ...editSteps,
+      ...importSteps,
       ...recipeSteps,
       ...lockSteps,
       ...searchSteps,
@@ -125,6 +127,7 @@ const slowSteps = {
   ...dataSteps,
   ...dialogSteps,
   ...editSteps,
+  ...importSteps,
   ...operatorSteps,
   ...recipeSteps,
   ...lockSteps,

@@ -139,6 +139,7 @@ export const dialogSteps = {
     await open(page, gateway, "/nodes/imported");
     await page.getByRole("heading", { name: "/imported" }).waitFor();
     await chooseImport(page, file);
+    await button(page, "Use /imported").click();
     const start = () => button(dialog(page), "Import").click();
     await interruptMulti(page, { text: "/imported/sealed", start, interrupt: cancel });
     await page.getByText(/Cancelled.*2 of 3 changes.*some ACLs may grant more/s).waitFor();

@@ -92,7 +92,7 @@ async function newestChanges(
   let next = await reading.next();
   for (; next.done !== true; next = await reading.next()) {
     for (const loggedChange of next.value) {
-      const change = readableChange(loggedChange, reader);
+      const change = readableChange(withLastAcl(loggedChange), reader);
       isWithheld ||= change === undefined;
       // A node is often created with the open ACL and protected afterwards. Deleting it must not reveal its first data.
       if (change === undefined && loggedChange.what === "deleted") {
@@ -111,6 +111,10 @@ async function newestChanges(
   isWithheld ||= later.length < changes.length;
   return { changes: later, problems: isWithheld ? [...next.value, WITHHELD_MESSAGE] : next.value };
 }
+
+/** Adds the ACL to a delete. A restore needs it, and the change that set it may be too old to be listed. */
+const withLastAcl = (change: NodeChange): NodeChange =>
+  change.what === "deleted" && change.aclAtTheTime !== undefined ? { ...change, acl: change.aclAtTheTime } : change;
 
 /** Formats the newest changes that fit into a response. JSON takes up to six bytes for each byte of data. */
 function newestThatFit(changes: readonly NodeChange[]): object[] {

@@ -59,7 +59,7 @@ export class GatewayStore implements TreeStore {
   }
 
   async commit(writes: readonly Write[]): Promise<void> {
-    await this.#write(() => multi(writes.map((write) => operationOf(write, this.#defaultAcl))));
+    await this.#write(writes, () => multi(writes.map((write) => operationOf(write, this.#defaultAcl))));
     this.#isDeleting = writes.every(({ op }) => op === "delete");
   }
 
@@ -71,12 +71,13 @@ export class GatewayStore implements TreeStore {
     const { etag } = await paced(() => readAcl(path, this.#task.signal), this.#task);
     const stat = await statUnless("NOAUTH", path, this.#task);
     if (stat !== undefined && stat.aversion !== aversion) throw new Error(`Another client changed the ACL of ${path}.`);
-    await this.#write(() => writeAcl(path, acl.map(entryOf), etag));
+    await this.#write([{ path }], () => writeAcl(path, acl.map(entryOf), etag));
   }
 
   refusalOf(error: unknown): ReturnType<TreeStore["refusalOf"]> {
     if (hasErrorCode(error, "NONODE")) return "NONODE";
     if (hasErrorCode(error, "NOAUTH")) return "NOAUTH";
+    if (hasErrorCode(error, "BADARGUMENTS")) return "BADARGUMENTS";
     return wasRefused(error) ? "other" : undefined;
   }
 
@@ -89,16 +90,24 @@ export class GatewayStore implements TreeStore {
   }
 
   /** Sends a write unless the task was cancelled. A write in flight is never aborted, so that its outcome is known. */
-  async #write(send: () => Promise<void>): Promise<void> {
+  async #write(targets: readonly { readonly path: string }[], send: () => Promise<void>): Promise<void> {
     this.#task.signal.throwIfAborted();
     try {
       await paced(send, this.#task);
       this.#hasWritten = true;
     } catch (error) {
       this.#hasWritten ||= !wasRefused(error) && !wasAborted(error);
-      throw error;
+      throw namingTargets(error as Error, targets);
     }
   }
+}
+
+/** Adds the path to an error that has none, such as one of a proxy or of the network. */
+function namingTargets(error: Error, targets: readonly { readonly path: string }[]): Error {
+  if (wasAborted(error) || targets.some(({ path }) => error.message.includes(path))) return error;
+  const others = targets.length > 1 ? ` and ${formatCount(targets.length - 1, "other node")}` : "";
+  error.message = `Writing ${targets[0]?.path}${others} failed. ${error.message}`;
+  return error;
 }
 
 async function listNodes(root: string, recursive: boolean, task: Task): Promise<Map<string, Child>> {
@@ -125,7 +134,7 @@ async function statUnless(code: string, path: string, task: Task): Promise<NodeS
   }
 }
 
-const aclOf = ({ scheme, id, perms }: AclEntry): ACL => ({ id: { scheme, id }, perms: permsOf(perms) ?? 0 });
+export const aclOf = ({ scheme, id, perms }: AclEntry): ACL => ({ id: { scheme, id }, perms: permsOf(perms) ?? 0 });
 const entryOf = ({ id, perms }: ACL): AclEntry => ({
   scheme: id.scheme ?? "",
   id: id.id ?? "",

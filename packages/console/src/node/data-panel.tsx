@@ -228,7 +228,7 @@ interface SecretGuardProps {
 }
 
 /** Renders the editor, unless the data is empty or is a secret that the user has not revealed. */
-function SecretGuard({ isEmpty, isSecret, isOpen, children }: SecretGuardProps) {
+export function SecretGuard({ isEmpty, isSecret, isOpen, children }: SecretGuardProps) {
   const [isRevealed, setRevealed] = useState(!isSecret);
   if (isEmpty && !isOpen) return null;
   if (isOpen || isRevealed) return children;

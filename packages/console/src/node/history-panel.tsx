@@ -1,29 +1,15 @@
 import type { Responses } from "@vivarium/gateway/responses";
 import { useEffect, useState } from "preact/hooks";
 import { formatDateTime, formatRelativeTime, formatSize } from "../components/format.ts";
-import { attempt, notify } from "../components/notices.tsx";
-import { aclEntryOf, encodeData, getJson, multi, nameOf } from "../gateway/nodes.ts";
+import { getJson } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
-import { signInStatus } from "../gateway/sign-in.ts";
-import { detectFormat, formatsFor, isBinary, toText } from "./data-formats.ts";
-import { type Payload, unwrapPayload } from "./payload.ts";
-import { restoredLifetime } from "./restored-lifetime.ts";
-import { saveData } from "./save-data.ts";
-import { TextArea } from "./text-area.tsx";
+import { type Change, dataOf, HistoryVersion } from "./history-version.tsx";
 import type { ShownNode } from "./use-node.ts";
 import { useRetry } from "./use-retry.ts";
 
 type History = Responses["history"];
-type Change = History["changes"][number];
 
 const verbs = { created: "Created", changed: "Changed", acl: "Permissions changed", deleted: "Deleted" } as const;
-
-function bytesOf({ data, encoding }: Change["after"]): Uint8Array {
-  if (data === null) return new Uint8Array();
-  return encoding === undefined
-    ? new TextEncoder().encode(data)
-    : Uint8Array.from(atob(data), (letter) => letter.charCodeAt(0));
-}
 
 export interface HistoryPanelProps {
   readonly path: string;
@@ -43,7 +29,7 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
       setHistory(error as Error);
     }
   };
-  useEffect(() => void load(), [path, node?.stat.mzxid]);
+  useEffect(() => void load(), [path, node?.stat.mzxid, node?.stat.aversion]);
   useRetry(history, load);
   const changes = history instanceof Error ? [] : (history?.changes ?? []);
   return (
@@ -71,16 +57,20 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
               />
             ))}
           </ul>
+          {changes.length > 0 && changes[0]?.what !== "created" && <p class="hint">Older changes are not listed.</p>}
         </>
       )}
       {selectedChange !== undefined && (
-        <Version
-          key={selectedChange.zxid}
+        <HistoryVersion
+          key={`${selectedChange.zxid} ${node?.stat.czxid}`}
           path={path}
           node={node}
           change={selectedChange}
           changes={changes}
-          onRestored={onRestored}
+          onRestored={() => {
+            setSelectedChange(undefined);
+            onRestored();
+          }}
         />
       )}
     </section>
@@ -111,86 +101,8 @@ function ChangeRow({ change, isChosen, onChoose }: ChangeRowProps) {
         {bySessionClose ? "on close of session" : "by"} <code>{session}</code>
       </span>
       <span class="muted">
-        {what === "acl" ? acl?.join(", ") : what === "deleted" ? "" : formatSize(bytesOf(after).length)}
+        {what === "acl" ? acl?.join(", ") : what === "deleted" ? "" : formatSize(dataOf(after)?.length ?? 0)}
       </span>
     </li>
-  );
-}
-
-interface VersionProps extends HistoryPanelProps {
-  readonly change: Change;
-  readonly changes: readonly Change[];
-}
-
-/**
- * Shows one version with a button to restore it. A deleted znode is shown with its last data and restored with its last
- * ACL and its lifetime.
- */
-function Version({ path, node, change, changes, onRestored }: VersionProps) {
-  const acl = changes.findLast((each) => each.acl)?.acl;
-  const value = change.what === "deleted" ? change.before : change.after;
-  const [payload, setPayload] = useState<Payload>();
-  useEffect(() => {
-    if (value !== undefined) void unwrapPayload(bytesOf(value)).then(setPayload);
-  }, [value]);
-  if (value === undefined) return <p class="hint">The previous data is no longer in the logs.</p>;
-  if (payload === undefined) return null;
-  const bytes = bytesOf(value);
-  const detected = detectFormat(payload.bytes, nameOf(path));
-  // The current data of a counter may have another size.
-  const format =
-    node !== undefined && isBinary(detected) && !formatsFor(node.payload.bytes).includes(detected) ? "hex" : detected;
-  const restore = async () => {
-    const remark = await attempt(async () => {
-      if (node === undefined && acl?.some((entry) => /^digest:[^:]*:x:/.test(entry))) {
-        throw new Error(
-          `Restoring ${path} needs its password hashes. Sign in as a user that had the admin permission.`,
-        );
-      }
-      if (node !== undefined) {
-        await saveData(node, bytes);
-        return "";
-      }
-      const aclOption = acl && { acl: acl.map(aclEntryOf) };
-      const lifetime = restoredLifetime(changes, change);
-      await multi([{ op: "create", path, ...encodeData(bytes), ...aclOption, ...lifetime }]);
-      return lifetime === undefined ? " It is persistent, because the history does not show its kind." : "";
-    });
-    if (remark === undefined) return;
-    notify(`Restored ${path} to its state at ${change.zxid}.${remark}`);
-    onRestored();
-  };
-  const currentText = node === undefined ? undefined : toText(node.payload.bytes, format);
-  const text = toText(payload.bytes, format);
-  // Compare the stored bytes, because two versions can have the same payload in different envelopes.
-  const isCurrent = node?.stat.dataLength === bytes.length && bytes.every((byte, at) => byte === node.data?.[at]);
-  return (
-    <>
-      <header>
-        <h3>At {change.zxid}</h3>
-        <span class="muted">
-          {currentText === undefined
-            ? ""
-            : isCurrent
-              ? "identical to the current data"
-              : "compared with the current data"}
-        </span>
-        <span class="spacer" />
-        {signInStatus.value.isWritable && !isCurrent && (
-          <button type="button" onClick={() => void restore()}>
-            Restore this version
-          </button>
-        )}
-      </header>
-      <TextArea
-        name={[path, change.zxid, node?.stat.mzxid].join(" ")}
-        text={text}
-        format={format}
-        isEditable={false}
-        compareWith={currentText === text ? undefined : currentText}
-        onChange={() => undefined}
-        onSave={() => undefined}
-      />
-    </>
   );
 }

@@ -111,7 +111,7 @@ function Actions({ path, exists, onReload }: ActionsProps) {
   const availableActions = actions.filter(
     ({ name, changes }) =>
       (isWritable || !changes) &&
-      (exists || name === "Reload") &&
+      (exists || name === "Reload" || name === "Import") &&
       !(path === "/" && (name === "Delete" || name === "Copy or move")),
   );
   return (

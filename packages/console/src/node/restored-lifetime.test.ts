@@ -14,7 +14,7 @@ const changes = [
 test("a deleted node is restored with the lifetime that the chosen version had", () => {
   assert.deepEqual(
     changes.slice(0, -1).map((change) => restoredLifetime(changes, change)),
-    [{ ttlMs: 5000 }, { ttlMs: 5000 }, { kind: "container" }, {}, undefined],
+    [{ ttlMs: 5000 }, { ttlMs: 5000 }, "container", "persistent", undefined],
   );
 });
 

@@ -80,10 +80,16 @@ export async function copySubtrees(
   return count;
 }
 
-/** Applies the changes of an import. */
-export function writeAll(changes: readonly Change[], task: Task): Promise<void> {
+/**
+ * Applies the changes of an import or a restore.
+ * @param advice says how to continue after a failure
+ */
+export function writeAll(
+  changes: readonly Change[],
+  task: Task,
+  advice = "Import the file again to apply the remaining changes.",
+): Promise<void> {
   const store = new GatewayStore(task);
-  const advice = "Import the file again to apply the remaining changes.";
   return applyChanges(store, changes, { advice }).catch((error) => rethrow(error, store, task));
 }
 

@@ -15,6 +15,8 @@ const SANDBOX_POLICY = "default-src 'none'; frame-ancestors 'none'; sandbox";
 const SMALL_BYTES = 16 << 10;
 /** The connection is closed if the client reads nothing of a large response for this long. */
 const STALLED_MS = 30_000;
+/** Base64 makes data a third larger. The rest is room for the JSON around it. */
+const ENCODING_FACTOR = 2;
 const EMPTY = Buffer.alloc(0);
 
 /** The body size limit and the buffer pool, which all requests of a gateway share. */
@@ -71,8 +73,9 @@ export class HttpExchange {
    * Reads the complete request body.
    * @throws Problem 400 if it is incomplete, 413 if it is too large, or 503 if the buffer pool is full
    */
-  body(): Promise<Buffer> {
-    const { maxBodyBytes } = this.#limits;
+  body({ hasEncodedData = false }: { readonly hasEncodedData?: boolean } = {}): Promise<Buffer> {
+    const maxNodeBytes = this.#limits.maxBodyBytes;
+    const maxBodyBytes = hasEncodedData ? ENCODING_FACTOR * maxNodeBytes : maxNodeBytes;
     const incoming = this.#incoming;
     const declaredBytes = Number(this.header("content-length") ?? maxBodyBytes);
     return new Promise((resolve, reject) => {
@@ -90,7 +93,7 @@ export class HttpExchange {
       };
       const onData = (chunk: Buffer) => {
         const endBytes = sizeBytes + chunk.length;
-        if (endBytes > maxBodyBytes) return refuse(tooLarge(maxBodyBytes));
+        if (endBytes > maxBodyBytes) return refuse(tooLarge(maxNodeBytes));
         if (endBytes > body.length) {
           const capacity = Math.max(endBytes, Math.min(2 * body.length, declaredBytes));
           if (!this.#tryReserveMemory(capacity - body.length)) return refuse(buffersFull());
@@ -99,7 +102,7 @@ export class HttpExchange {
         sizeBytes += chunk.copy(body, sizeBytes);
       };
       incoming.on("data", onData).once("end", () => resolve(body.subarray(0, sizeBytes)));
-      if (declaredBytes > maxBodyBytes) refuse(tooLarge(maxBodyBytes));
+      if (declaredBytes > maxBodyBytes) refuse(tooLarge(maxNodeBytes));
       this.onFinished(() => incoming.readableEnded || refuse(new Problem(400, "The request body is incomplete.")));
     });
   }

@@ -17,7 +17,7 @@ export const HistoryResponse = z.object({
       server: z.int().describe("The ID of the server that created the session."),
       before: Value.optional().describe("Omitted if the previous data is no longer in the logs."),
       after: Value,
-      acl: z.array(z.string()).optional(),
+      acl: z.array(z.string()).optional().describe("The ACL that the change set, or the last ACL of a deleted node."),
       bySessionClose: z.boolean(),
       kind: z
         .enum(["persistent", "ephemeral", "container", "ttl"])

@@ -1,4 +1,5 @@
-import type { CreateResult, Stat, Transaction } from "@vivarium/client";
+import { BadArgumentsError, type CreateResult, type Stat, type Transaction, type ZooKeeper } from "@vivarium/client";
+import { ADVICE, adviceFor } from "@vivarium/core/base";
 import { z } from "zod";
 import { dataOf, dataShape, StatSchema, statJson } from "../node-json.ts";
 import { NODE_PATH } from "../node-url.ts";
@@ -30,6 +31,8 @@ const Operation = z.discriminatedUnion("op", [
   z.strictObject({ op: z.literal("check"), path, version }),
 ]);
 
+type Operation = z.output<typeof Operation>;
+
 export const MultiResponse = z.object({
   results: z.array(z.object({ path: z.string(), stat: StatSchema.optional() })).describe("One result per operation."),
 });
@@ -38,6 +41,7 @@ const run = route({
   operationId: "multi",
   method: "POST",
   address: "/v1/multi",
+  hasEncodedData: true,
   summary: "Apply several operations atomically",
   body: z.strictObject({ operations: stoppingEarly(z.array(Operation).min(1).max(MAX_OPERATIONS)) }),
   headers: sessionHeader,
@@ -48,14 +52,32 @@ const run = route({
     },
   },
   async run({ zk, session, body: { operations } }) {
-    const transaction: Transaction<unknown[]> = zk.multi();
-    for (const operation of operations) add(transaction, operation, session !== undefined);
-    const results = await transaction.commit().catch((error) => {
+    const results = await commit(zk, operations, session !== undefined).catch((error) => {
+      if (isTooLarge(error))
+        throw new Problem(413, adviceFor("rest", error.message), { members: { code: "BADARGUMENTS" } });
       throw withOperationResults(error, operations);
     });
     return jsonReply({ results: results.map((result, index) => resultJson(result, operations[index]?.path ?? "")) });
   },
 });
+
+async function commit(zk: ZooKeeper, operations: readonly Operation[], inSession: boolean): Promise<unknown[]> {
+  const transaction: Transaction<unknown[]> = zk.multi();
+  for (const operation of operations) add(transaction, operation, inSession);
+  try {
+    return await transaction.commit();
+  } catch (error) {
+    // The largest znodes fit into a request only without the framing of a multi.
+    const only = operations.length === 1 && isTooLarge(error) ? operations[0] : undefined;
+    if (only?.op === "create") return [await zk.create(only.path, dataOf(only), createOptionsOf(only, inSession))];
+    if (only?.op === "set") return [await zk.setData(only.path, dataOf(only), { version: only.version ?? -1 })];
+    throw error;
+  }
+}
+
+/** Whether the client refused to send a request because of its size. */
+const isTooLarge = (error: unknown): error is BadArgumentsError =>
+  error instanceof BadArgumentsError && error.message.includes(ADVICE.requestLimit.client);
 
 /**
  * Adds a result code per operation to a failure. As in ZooKeeper, earlier operations get OK and later ones
@@ -72,15 +94,14 @@ function withOperationResults(error: unknown, operations: readonly { readonly pa
   return new Problem(problem.status, problem.message, { members: { ...members, results } });
 }
 
-function add(transaction: Transaction<unknown[]>, operation: z.output<typeof Operation>, inSession: boolean): void {
+function createOptionsOf({ kind, ttlMs, sequential, acl }: Extract<Operation, { op: "create" }>, inSession: boolean) {
+  return { ...modeOf(kind, { ttlMs, isSequential: sequential, inSession }), ...(acl && { acl: aclOf(acl) }) };
+}
+
+function add(transaction: Transaction<unknown[]>, operation: Operation, inSession: boolean): void {
   const { op } = operation;
   if (op === "create") {
-    const { kind: nodeKind, sequential, acl } = operation;
-    const mode = modeOf(nodeKind, { ttlMs: operation.ttlMs, isSequential: sequential, inSession });
-    transaction.create(operation.path, dataOf(operation), {
-      ...mode,
-      ...(acl === undefined ? {} : { acl: aclOf(acl) }),
-    });
+    transaction.create(operation.path, dataOf(operation), createOptionsOf(operation, inSession));
     return;
   }
   const versionOption = operation.version === undefined ? {} : { version: operation.version };

@@ -1,5 +1,6 @@
 import { isIPv4 } from "node:net";
 import {
+  BadArgumentsError,
   CreateMode,
   type MultiCreateOptions,
   NoAuthError,
@@ -80,6 +81,7 @@ export function clientStore({ zk: client, hosts }: Ensemble, { signal, progress 
     refusalOf(error) {
       if (signal.aborted || !(error instanceof RequestError) || error.mayHaveHappened) return undefined;
       if (error instanceof NoNodeError) return "NONODE";
+      if (error instanceof BadArgumentsError) return "BADARGUMENTS";
       return error instanceof NoAuthError ? "NOAUTH" : "other";
     },
     describe: (error) => (signal.aborted ? "Interrupted." : failureText(error)),

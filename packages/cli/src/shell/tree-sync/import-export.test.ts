@@ -42,6 +42,18 @@ test("export and import round-trip as JSON and YAML, and import creates missing 
   }
 });
 
+test("a node that is too large for one create is imported, and one that is too large to set leaves nothing", async () => {
+  const file = join(folder, "large.json");
+  const entry = { data: "x".repeat(0xfffff - 20 - "/large/a".length), acl: ["world:anyone:r"] };
+  const tree = { "/": null, "/a": entry, "/a/child": null, "/b": entry, "/c": entry.data };
+  await writeFile(file, JSON.stringify(tree));
+  assert.equal((await runShellScript(server, [`import ${file} --under /large`])).err, "");
+  assert.deepEqual(JSON.parse(await dump("/large")), tree);
+  await writeFile(file, JSON.stringify({ "/longer": entry }));
+  assert.match((await runShellScript(server, [`import ${file} --under /large`])).err, /\/large\/longer/);
+  assert.equal(server.node("/large/longer"), undefined);
+});
+
 test("arbitrary node data round-trips through a tree file", async () => {
   const text = fc.string({
     unit: fc.constantFrom(..."ab:#-{}[]&*!|>%@`'\" \n\t\r\\0123.~,?=\0\x01\x85\u2028\ufeff世"),

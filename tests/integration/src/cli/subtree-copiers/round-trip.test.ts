@@ -100,8 +100,7 @@ const fileFor = ({ folder }: Fixture, from: string, format: string) =>
 
 async function importInConsole(file: string, to: string): Promise<void> {
   const { creates, updates } = consoleFiles.planImport(
-    to,
-    JSON.parse(await readFile(file, "utf8")),
+    await consoleFiles.readExport(new File([await readFile(file)], file)),
     await readSubtree(to, consoleTask),
   );
   await writeAll([...creates, ...updates], consoleTask);

@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { acl, OPEN_ACL_UNSAFE, type ZooKeeper } from "@vivarium/client";
-import { planImport } from "../../../../../packages/console/src/node/export-format.ts";
+import { planImport, readExport } from "../../../../../packages/console/src/node/export-format.ts";
 import { copySubtree, readSubtree, writeAll } from "../../../../../packages/console/src/node/subtree.ts";
 import { consoleCopy, consoleTask, type Fixture, withFixture } from "./copier-fixture.ts";
 import { interruptible, shell, vivarium } from "./run-copier.ts";
@@ -64,7 +64,8 @@ const COPIERS: Record<string, (fixture: Fixture, sources: Sources) => Promise<un
   "import --conflict skip": (fixture, { file }) => shell(fixture, "import", file, "-u", "/to", "-c", "skip"),
   "console import without overwriting": async (_, { file }) =>
     writeAll(
-      planImport("/to", JSON.parse(await readFile(file, "utf8")), await readSubtree("/to", consoleTask)).creates,
+      planImport(await readExport(new File([await readFile(file)], file)), await readSubtree("/to", consoleTask))
+        .creates,
       consoleTask,
     ),
   "console copy": () =>
