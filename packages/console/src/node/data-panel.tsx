@@ -83,7 +83,7 @@ export function DataPanel({ node, error, reload }: DataPanelProps) {
   const isStrict = format === chosenFormat || isBinary(format);
   const { isWritable } = signInStatus.value;
   const isReadable = error === undefined;
-  const obstacle = isReadable ? whyUnchangeable(node) : whyUnsaveable(error);
+  const obstacle = isReadable ? whyUnchangeable(node) : keptDraftNote(error);
   const failure = envelopes.find((envelope) => envelope.failure)?.failure;
   const showsDiff = wantsDiff && isReadable && draft !== undefined;
 
@@ -192,7 +192,7 @@ export function DataPanel({ node, error, reload }: DataPanelProps) {
   );
 }
 
-function whyUnsaveable(error: Error): string {
+function keptDraftNote(error: Error): string {
   const condition = hasErrorCode(error, "NONODE") ? "the node exists again" : "you may read the node again";
   return `Your changes are kept on this page. You can copy them now, or save them when ${condition}.`;
 }

@@ -26,11 +26,11 @@ export function whyUnchangeable(node: Node): string | undefined {
 export const hasSameVersion = (a: Node, b: Node): boolean =>
   a.stat.mzxid === b.stat.mzxid && a.stat.mtime === b.stat.mtime;
 
-class ConflictError extends Error {}
+class StaleDataError extends Error {}
 
 /** Whether {@link saveData} failed because the znode had changed. */
 export const isConflict = (error: unknown): boolean =>
-  error instanceof ConflictError || hasErrorCode(error, "BADVERSION");
+  error instanceof StaleDataError || hasErrorCode(error, "BADVERSION");
 
 /** Sets the data of a znode. Fails if it has been changed or recreated since `node` was read. */
 export async function saveData(node: Node, bytes: Uint8Array): Promise<void> {
@@ -40,7 +40,7 @@ export async function saveData(node: Node, bytes: Uint8Array): Promise<void> {
   if (problem !== undefined) throw new Error(problem);
   // A transaction compares only the version.
   if (!hasSameVersion(node, await readNode(path)))
-    throw new ConflictError(`Another client has changed ${path}. Check its current data, then try again.`);
+    throw new StaleDataError(`Another client has changed ${path}. Check its current data, then try again.`);
   const base64 = toBase64(bytes);
   // Two writes in one transaction keep the version even.
   await multi([
