@@ -57,10 +57,13 @@ export const errorSteps = {
 
     await open(page, gateway, "/search/");
     await leader.kill();
-    await ensemble.leader();
+    const successor = await ensemble.leader();
     await leader.start();
     await open(page, gateway, "/ensemble/");
-    const entry = region(page, "Changes").getByRole("listitem").last();
+    const entry = region(page, "Changes")
+      .getByRole("listitem")
+      .filter({ hasText: `Server ${successor.sid}` })
+      .first();
     const text = await entry.innerText();
     assert.match(text, /^Between \d\d:.* and \d\d:.*did not see how/s);
     assert.doesNotMatch(text, /→/);

@@ -20,6 +20,7 @@ const cases: readonly [code: string, path: string, detail: string, expected: Reg
     "UNIMPLEMENTED in create /t: operation 0 of a multi",
     /^Cannot create \/t,.*extendedTypesEnabled/,
   ],
+  ["NOAUTH", "", "NOAUTH in reconfig: it needs WRITE", /^You may not reconfigure the ensemble/],
   ["BADVERSION", "", "BADVERSION in reconfig", /^The ensemble's configuration has changed/],
   [
     "BADVERSION",

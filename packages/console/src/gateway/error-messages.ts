@@ -48,8 +48,10 @@ const MESSAGES: Readonly<Record<Code, (failure: Failure) => string>> = {
     operation === "reconfig"
       ? "The ensemble's configuration has changed since you opened this dialog. Close it, check the servers, and try again."
       : `Another client has changed ${node} since it was read. Review its current state, then try again.`,
-  NOAUTH: ({ node, reason }) =>
-    `Permission denied for ${node}. ${reason ?? "Sign in as a user with access, or edit the node's permissions."}`,
+  NOAUTH: ({ node, operation, reason }) =>
+    operation === "reconfig"
+      ? "You may not reconfigure the ensemble. Sign in as the superuser, or as a user who may write /zookeeper/config."
+      : `Permission denied for ${node}. ${reason ?? "Sign in as a user with access, or edit the node's permissions."}`,
   INVALIDACL: ({ node }) =>
     `The server rejected the permissions for ${node}. Give at least one entry, check each scheme and ID, and sign in before you use the scheme "auth".`,
   AUTHFAILED: () => "The server rejected the credentials. Check them, and sign in again.",
