@@ -62,7 +62,7 @@ test("paths from four-letter words are shown only to callers that may list their
     const get = async <T>(address: string) => (await (await send("GET", address, { headers })).json()) as T;
     const { total } = await get<Clients>("/v1/ensemble/clients?search=secr");
     const details = await get<Responses["ensemble/clients/{session}"]>(`/v1/ensemble/clients/${session}`);
-    return [total, details.ephemerals?.sort(), details.hasHiddenEphemerals, details.watches];
+    return [total, details.ephemerals?.toSorted(), details.hasHiddenEphemerals, details.watches];
   };
   const anna = { authorization: `Basic ${btoa("anna:pass")}` };
   assert.deepEqual(await seenBy(anna), [1, ["/open", "/vault/secret"], false, ["/vault/missing/secret"]]);

@@ -73,9 +73,9 @@ export const errorSteps = {
     const dialog = page.getByRole("dialog");
     const assertFits = async (what) =>
       assert.ok(await dialog.evaluate((box) => box.scrollWidth <= box.clientWidth), `${what} is too wide`);
-    for (const [screen, length] of [
-      [DESKTOP, 60],
-      [PHONE, 300],
+    for (const { screen, length } of [
+      { screen: DESKTOP, length: 60 },
+      { screen: PHONE, length: 300 },
     ]) {
       const path = `/${"w".repeat(length - 1)}`;
       await put(gateway, `${path}/taken`);
