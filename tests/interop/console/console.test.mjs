@@ -131,10 +131,10 @@ const slowSteps = {
   ...operatorSteps,
   ...recipeSteps,
   ...lockSteps,
-  ...searchSteps,
   ...connectionSteps,
   ...tenantSteps,
   ...errorSteps,
+  ...searchSteps,
 };
 
 test("the console against vivarium", (t) => {

@@ -94,13 +94,13 @@ export const searchSteps = {
   },
 
   async "Search forgets its query and results at sign-out, also while it runs"({ page, gateway }) {
-    await putMany(gateway, "/vault", 2000);
-    await putPrivate(gateway, "/vault/0", "anna");
-    await open(page, gateway, "/search/vault");
+    await putMany(gateway, "/hoard", 2000);
+    await putPrivate(gateway, "/hoard/0", "anna");
+    await open(page, gateway, "/search/hoard");
     await signIn(page, { User: "anna", Password: "pass" });
     const release = await holdRequests(page, SECOND_PAGE);
     await search(page, "gold");
-    await results(page).getByRole("link", { name: "/vault/0" }).waitFor();
+    await results(page).getByRole("link", { name: "/hoard/0" }).waitFor();
     await page.getByTitle("Sign out").click();
     await button(page, "Sign in").waitFor();
     release();
