@@ -7,7 +7,7 @@ import { isDark, switchTheme } from "./components/theme.ts";
 import { EnsemblePage } from "./ensemble/ensemble-page.tsx";
 import { isLiveFeedDown } from "./gateway/event-stream.ts";
 import { isReachable } from "./gateway/request.ts";
-import { signInStatus, signOut, userGeneration } from "./gateway/sign-in.ts";
+import { expiredUser, signInStatus, signOut, userGeneration } from "./gateway/sign-in.ts";
 import { LocksPage } from "./locks/locks-page.tsx";
 import { mayDiscardEdits } from "./navigation-guard.ts";
 import { NodePage } from "./node/node-page.tsx";
@@ -69,6 +69,12 @@ export function App() {
       {outageText !== undefined && (
         <p class="banner" role="alert">
           {outageText}. The data shown may be stale. Reconnecting automatically.
+        </p>
+      )}
+      {expiredUser.value !== null && (
+        <p class="banner" role="alert">
+          The sign-in of {expiredUser.value} has ended, because it expired or the gateway restarted. Sign in again to
+          continue.
         </p>
       )}
       <div class={VIEWS_WITH_TREE.has(view) ? "body" : "body wide"}>

@@ -4,6 +4,7 @@
  */
 import type { NodeResponse, StatSchema } from "./node-json.ts";
 import type { JsonOf } from "./reply.ts";
+import type { AclPreview } from "./routes/acl-preview.ts";
 import type { AclList } from "./routes/acls.ts";
 import type { ChildrenResponse } from "./routes/children.ts";
 import type {
@@ -30,6 +31,7 @@ export interface Responses {
   readonly nodes: JsonOf<typeof NodeResponse>;
   readonly children: JsonOf<typeof ChildrenResponse>;
   readonly acl: JsonOf<typeof AclList>;
+  readonly "acl-preview": JsonOf<typeof AclPreview>;
   readonly multi: JsonOf<typeof MultiResponse>;
   readonly history: JsonOf<typeof HistoryResponse>;
   readonly locks: JsonOf<typeof LocksResponse>;

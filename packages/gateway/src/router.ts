@@ -12,6 +12,7 @@ import { Problem } from "./problem.ts";
 import { jsonReply, type Reply } from "./reply.ts";
 import { checkUrl, checkWriteHeaders, queryOf } from "./request-checks.ts";
 import type { AnyRoute, TransferLeadership } from "./route.ts";
+import { aclPreview } from "./routes/acl-preview.ts";
 import { aclRoutes } from "./routes/acls.ts";
 import { childRoutes } from "./routes/children.ts";
 import { ensembleRoutes } from "./routes/ensemble.ts";
@@ -44,6 +45,7 @@ const routes: readonly AnyRoute[] = [
   ...nodeRoutes,
   ...childRoutes,
   ...aclRoutes,
+  aclPreview,
   ...eventRoutes,
   ...multiRoutes,
   ...sessionRoutes,

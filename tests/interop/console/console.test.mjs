@@ -22,6 +22,7 @@ import { against, includeSlow, long, verbose } from "../lib/src/suite.ts";
 import { startVivarium } from "../lib/src/vivarium.ts";
 import { makeTokens } from "../sasl/tokens.mjs";
 import { connectionSteps } from "./connection-steps.mjs";
+import { credentialSteps } from "./credential-steps.mjs";
 import { dataSteps } from "./data-steps.mjs";
 import { dialogSteps } from "./dialog-steps.mjs";
 import { editSteps } from "./edit-steps.mjs";
@@ -113,7 +114,7 @@ if (long && against.includes("apache")) {
   test("the console against apache", (t) =>
     runSteps(t, startApache, {
       ...steps,
-      ...dataSteps,
+      ...dataSteps, ...credentialSteps,
       ...dialogSteps,
       ...editSteps,
       ...importSteps,
@@ -124,7 +125,7 @@ if (long && against.includes("apache")) {
 }
 
 const slowSteps = {
-  ...dataSteps,
+  ...dataSteps, ...credentialSteps,
   ...dialogSteps,
   ...editSteps,
   ...importSteps,

@@ -136,8 +136,9 @@ export const editSteps = {
     await gateway.stop();
     await gateway.start();
     await denial.waitFor();
-    await editor(page).getByText("mine").waitFor();
+    await page.getByText("Your unsaved changes return").waitFor();
     await signIn(page, anna);
+    await editor(page).getByText("mine").waitFor();
     await save(page);
     assert.equal(await (await sendToGateway(gateway, "GET", "/nodes/guarded", { headers })).text(), "mine");
   },

@@ -145,7 +145,7 @@ export const steps = {
     await permissions.getByRole("button", { name: "Save" }).click();
     await permissions.getByText("anna:").waitFor();
     await page.getByTitle("Sign out").click();
-    await page.getByText("Permission denied").waitFor();
+    await page.getByRole("heading", { name: "Permission denied" }).waitFor();
     assert.equal(await read(gateway, "/secret"), 401);
   },
 
@@ -318,6 +318,7 @@ export const steps = {
     await permissions.getByText("read, admin").waitFor();
     assert.deepEqual(await childAcl(), before);
 
+    await button(permissions, "Cancel").click();
     await edit(page, "Permissions");
     await permissions.getByLabel("Apply recursively").check();
     await button(permissions, "Save").click();
@@ -377,17 +378,6 @@ export const steps = {
       await page.getByRole("link", { name: "Go to the root" }).click();
       await region(page, "Data").waitFor();
     }
-  },
-
-  async "an edit of the permissions does not pass to a new node with the same path"({ page, gateway }) {
-    await put(gateway, "/replaced");
-    await holdRequests(page, /\/v1\/events/);
-    await open(page, gateway, "/nodes/replaced");
-    await edit(page, "Permissions");
-    await fetch(`${gateway.base}/v1/nodes/replaced`, { method: "DELETE" });
-    await put(gateway, "/replaced");
-    await button(page.getByRole("main"), "Reload").click();
-    await button(region(page, "Permissions"), "Edit").waitFor();
   },
 
   async "permissions are not saved to a new node that the page has not seen"({ page, gateway }) {

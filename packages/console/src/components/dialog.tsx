@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { wasAborted } from "../gateway/request.ts";
 import { signInStatus, userGeneration } from "../gateway/sign-in.ts";
 import { useNavigationGuard } from "../navigation-guard.ts";
-import { notify } from "./notices.tsx";
+import { notifierOfAction, notify } from "./notices.tsx";
 import type { Task } from "./task.ts";
 
 const currentDialog = signal<VNode | null>(null);
@@ -64,6 +64,7 @@ function useAction({ onSubmit, isStoppable = false }: DialogProps) {
   const start = async () => {
     if (running.current !== undefined) return;
     running.current = new AbortController();
+    const report = notifierOfAction();
     const task: Task = {
       signal: running.current.signal,
       showProgress: (text, fraction) => setProgress({ text, fraction }),
@@ -80,7 +81,7 @@ function useAction({ onSubmit, isStoppable = false }: DialogProps) {
         notify("Cancelled. Nothing was changed.");
         if (isMounted.current) closeDialog();
       } else if (isMounted.current) setProblem((error as Error).message);
-      else notify((error as Error).message, true);
+      else report((error as Error).message, true);
     }
     running.current = undefined;
     setProgress(undefined);

@@ -1,5 +1,5 @@
-import { signal } from "@preact/signals";
 import { X } from "lucide-preact";
+import { identitySignal, userGeneration } from "../gateway/sign-in.ts";
 
 /** A toast notification. It disappears automatically; errors stay longer. */
 interface Notice {
@@ -8,7 +8,7 @@ interface Notice {
   readonly isError: boolean;
 }
 
-const notices = signal<readonly Notice[]>([]);
+const notices = identitySignal<readonly Notice[]>([]);
 let lastId = 0;
 const SHOWN_MS = { error: 12_000, info: 4000 };
 
@@ -22,12 +22,25 @@ export function notify(text: string, isError = false): void {
   setTimeout(() => dismiss(id), isError ? SHOWN_MS.error : SHOWN_MS.info);
 }
 
+/**
+ * Returns a {@link notify} for an action that starts now. If the identity ends first, the next user learns only that the
+ * action failed, because its messages name znodes.
+ */
+export function notifierOfAction(): typeof notify {
+  const generation = userGeneration.peek();
+  return (text, isError) => {
+    if (generation === userGeneration.peek()) notify(text, isError);
+    else if (isError === true) notify("An operation of the previous sign-in did not finish. Sign in to repeat it.", true);
+  };
+}
+
 /** Runs a user action. If it fails, shows the error and returns undefined. */
 export async function attempt<T>(action: () => Promise<T>): Promise<T | undefined> {
+  const report = notifierOfAction();
   try {
     return await action();
   } catch (error) {
-    notify((error as Error).message, true);
+    report((error as Error).message, true);
     return undefined;
   }
 }

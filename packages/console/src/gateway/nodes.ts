@@ -186,8 +186,10 @@ export async function readAcl(path: string, signal?: AbortSignal): Promise<{ acl
   return { acl, etag: response.headers.get("etag") ?? "*" };
 }
 
-export async function writeAcl(path: string, acl: readonly AclEntry[], etag = "*"): Promise<void> {
-  await request("PUT", endpointUrl("acl", path), { json: { acl }, headers: { "if-match": etag } });
+/** Returns the new ETag. */
+export async function writeAcl(path: string, acl: readonly AclEntry[], etag = "*"): Promise<string> {
+  const response = await request("PUT", endpointUrl("acl", path), { json: { acl }, headers: { "if-match": etag } });
+  return response.headers.get("etag") ?? "*";
 }
 
 export function bytesOf({ text, base64 }: EncodedData): Uint8Array | null {

@@ -4,7 +4,7 @@ import { formatSize } from "../components/format.ts";
 import { attempt } from "../components/notices.tsx";
 import { type Node, nameOf } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
-import { signInStatus } from "../gateway/sign-in.ts";
+import { onIdentityEnd, signInStatus } from "../gateway/sign-in.ts";
 import {
   detectFormat,
   type Format,
@@ -23,9 +23,16 @@ import { TextArea } from "./text-area.tsx";
 import { type DataDraft, storedText, useDataDraft } from "./use-data-draft.ts";
 import type { ShownNode } from "./use-node.ts";
 
+const FORMAT_KEY = "vivarium.form ";
+
+// The keys name znodes, which the next user may not be allowed to list.
+onIdentityEnd(() => {
+  for (const key of Object.keys(localStorage)) if (key.startsWith(FORMAT_KEY)) localStorage.removeItem(key);
+});
+
 /** Returns the format last chosen for this znode if it can still represent the data, otherwise the detected format. */
 function useFormat(path: string, data: Uint8Array): [Format, (format: Format) => void, chosen: string | null] {
-  const key = `vivarium.form ${path}`;
+  const key = FORMAT_KEY + path;
   const [savedFormat, setSavedFormat] = useState(() => localStorage.getItem(key));
   const format = useMemo(
     () => formatsFor(data).find((candidate) => candidate === savedFormat) ?? detectFormat(data, nameOf(path)),

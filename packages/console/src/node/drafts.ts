@@ -4,8 +4,12 @@
  *
  * A draft ends only when the user discards it, which includes leaving its page, when exactly its value was saved, or
  * when the identity changes. The node page guards the navigation, and keeps a panel on screen while it has a draft.
+ *
+ * When a sign-in expires, its drafts are withheld, because they can contain protected data. The user's name does not
+ * release them, since ZooKeeper accepts any password. A successful read of their znode does.
  */
-import { identitySignal } from "../gateway/sign-in.ts";
+import { signal } from "@preact/signals";
+import { onIdentityEnd } from "../gateway/sign-in.ts";
 
 /** The stored state that the user last saw. A save is conditional on it, so each kind of draft adds its version. */
 export interface Seen<Value> {
@@ -19,13 +23,20 @@ export interface Draft<Value, Base extends Seen<Value>> {
   readonly isSaving: boolean;
   /** Stays the same from the start of a draft to its end. */
   readonly id: number;
+  readonly isWithheld?: boolean;
 }
 
-type Kind = "data" | "acl";
+const KINDS = ["data", "acl"] as const;
+type Kind = (typeof KINDS)[number];
 type AnyDraft = Draft<unknown, Seen<unknown>>;
 
-const drafts = identitySignal<Readonly<Record<string, Readonly<Partial<Record<Kind, AnyDraft | undefined>>>>>>({});
+const drafts = signal<Readonly<Record<string, Readonly<Partial<Record<Kind, AnyDraft | undefined>>>>>>({});
 let lastId = 0;
+
+onIdentityEnd((mayReturn) => {
+  if (!mayReturn) drafts.value = {};
+  for (const path of Object.keys(drafts.peek())) for (const kind of KINDS) new DraftSlot(kind, path).withhold();
+});
 
 const isSame = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
 
@@ -41,7 +52,23 @@ export class DraftSlot<Value, Base extends Seen<Value>> {
 
   /** The draft, if any. A component that reads it is rendered again when it changes. */
   get current(): Draft<Value, Base> | undefined {
+    return this.#stored?.isWithheld === true ? undefined : this.#stored;
+  }
+
+  get withheld(): Draft<Value, Base> | undefined {
+    return this.#stored?.isWithheld === true ? this.#stored : undefined;
+  }
+
+  get #stored(): Draft<Value, Base> | undefined {
     return drafts.value[this.#path]?.[this.#kind] as Draft<Value, Base> | undefined;
+  }
+
+  withhold(): void {
+    if (this.current !== undefined) this.#set({ ...this.current, isWithheld: true });
+  }
+
+  release(): void {
+    if (this.withheld !== undefined) this.#set({ ...this.withheld, isWithheld: false });
   }
 
   /** Starts a draft with the value of `base`. */
@@ -74,7 +101,7 @@ export class DraftSlot<Value, Base extends Seen<Value>> {
       if (this.current?.id === sent.id) this.markSaved(saved);
       return true;
     } finally {
-      const draft = this.current;
+      const draft = this.#stored;
       if (draft?.id === sent.id) this.#set({ ...draft, isSaving: false });
     }
   }
@@ -91,7 +118,9 @@ export class DraftSlot<Value, Base extends Seen<Value>> {
   }
 }
 
-export const hasDraft = (kind: Kind, path: string): boolean => drafts.value[path]?.[kind] !== undefined;
+export const hasDraft = (kind: Kind, path: string): boolean => new DraftSlot(kind, path).current !== undefined;
+export const hasWithheldDraft = (path: string): boolean =>
+  KINDS.some((kind) => new DraftSlot(kind, path).withheld !== undefined);
 
 /** Whether a draft of this znode holds work that would be lost with it. */
 export function hasUnsavedChanges(path: string): boolean {

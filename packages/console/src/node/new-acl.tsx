@@ -6,7 +6,7 @@ import { usePolled } from "../components/use-polled.ts";
 import { type AclEntry, readAcl } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
-import { permissionsText } from "./acl-panel.tsx";
+import { permissionsText } from "./acl-entries.tsx";
 import { isMasked } from "./save-acl.ts";
 
 const OPEN_ACL: readonly AclEntry[] = [{ scheme: "world", id: "anyone", perms: "rwcda" }];

@@ -4,7 +4,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import { openDialog } from "../components/dialog.tsx";
 import { Loading } from "../components/loading.tsx";
 import { hasErrorCode } from "../gateway/request.ts";
-import { signInStatus } from "../gateway/sign-in.ts";
+import { signInStatus, userGeneration } from "../gateway/sign-in.ts";
 import { useNavigationGuard } from "../navigation-guard.ts";
 import { RecipePanel } from "../recipes/recipe-panel.tsx";
 import { linkToNode } from "../router.ts";
@@ -13,10 +13,11 @@ import { CopyDialog, CreateDialog, DeleteDialog } from "./change-dialogs.tsx";
 import { ChildrenPanel } from "./children-panel.tsx";
 import { DataPanel } from "./data-panel.tsx";
 import { DetailsPanel } from "./details-panel.tsx";
-import { discardDrafts, hasDraft, hasUnsavedChanges } from "./drafts.ts";
+import { DraftSlot, discardDrafts, hasDraft, hasUnsavedChanges, hasWithheldDraft } from "./drafts.ts";
 import { HistoryPanel } from "./history-panel.tsx";
 import { exportSubtree, ImportDialog } from "./import-export.tsx";
 import { PathBar } from "./path-bar.tsx";
+import { nodeOfDraft } from "./use-data-draft.ts";
 import { useNode } from "./use-node.ts";
 
 /** The view of one znode: its path, data, Stat, ACL, children and actions. */
@@ -25,8 +26,17 @@ export function NodePage({ path }: { readonly path: string }) {
   const [showsHistory, setShowsHistory] = useState(false);
   const node = error === undefined ? lastRead : undefined;
   useNavigationGuard("edit", hasUnsavedChanges(path));
-  useLayoutEffect(() => () => discardDrafts(path), []);
-  const shows = (panel: "data" | "acl") => error === undefined || hasDraft(panel, path);
+  useLayoutEffect(() => {
+    const generation = userGeneration.peek();
+    // The page is also replaced when a sign-in expires.
+    return () => generation === userGeneration.peek() && discardDrafts(path);
+  }, []);
+  const isMissing = hasErrorCode(error, "NONODE");
+  const mayRelease = node !== undefined || (isMissing && signInStatus.value.user !== null);
+  useLayoutEffect(() => void (mayRelease && new DraftSlot("data", path).release()), [mayRelease]);
+  const dataNode = error === undefined ? lastRead : hasDraft("data", path) ? (lastRead ?? nodeOfDraft(path)) : undefined;
+  // A user with only the admin permission can repair the ACL.
+  const showsAcl = node !== undefined || hasErrorCode(error, "NOAUTH") || hasDraft("acl", path) || hasWithheldDraft(path);
   return (
     <main class="node">
       <h1 class="visually-hidden">{path}</h1>
@@ -47,11 +57,16 @@ export function NodePage({ path }: { readonly path: string }) {
       </div>
       {lastRead === undefined && error === undefined && <Loading>Loading the node…</Loading>}
       {error !== undefined && <NodeError path={path} error={error} />}
+      {hasWithheldDraft(path) && (
+        <p class="conflict" role="status">
+          Your unsaved changes return when you sign in again with the same user name and password, or a new token.
+        </p>
+      )}
       {node !== undefined && <RecipePanel path={path} />}
       <div class="panels">
         <div class="side">
-          {lastRead !== undefined && shows("data") && <DataPanel node={lastRead} error={error} reload={load} />}
-          {showsHistory && (node !== undefined || hasErrorCode(error, "NONODE")) && (
+          {dataNode !== undefined && <DataPanel node={dataNode} error={error} reload={load} />}
+          {showsHistory && (node !== undefined || isMissing) && (
             <HistoryPanel key={node === undefined} path={path} node={node} onRestored={load} />
           )}
           {node !== undefined && node.stat.numChildren > 0 && (
@@ -60,9 +75,7 @@ export function NodePage({ path }: { readonly path: string }) {
         </div>
         <div class="side">
           {node !== undefined && <DetailsPanel stat={node.stat} />}
-          {lastRead !== undefined && shows("acl") && (
-            <AclPanel key={lastRead.stat.czxid} path={path} stat={lastRead.stat} />
-          )}
+          {showsAcl && <AclPanel path={path} />}
         </div>
       </div>
     </main>

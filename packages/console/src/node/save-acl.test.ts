@@ -18,10 +18,8 @@ function stubSubtree(t: TestContext, children: readonly Child[], unreadable: rea
   return { requests };
 }
 
-function saveRecursively(): Promise<number> {
-  const { czxid } = statWith();
-  return saveAcl({ path: "/a", acl: OPEN_ACL, czxid, etag: "*", isRecursive: true, isCancelled: () => false });
-}
+const saveRecursively = () =>
+  saveAcl({ path: "/a", acl: OPEN_ACL, etag: "*", isRecursive: true, isCancelled: () => false });
 
 test("a recursive ACL change updates children before their parents", async (t) => {
   const { requests } = stubSubtree(t, [{ name: "b" }, { name: "b/c" }]);
@@ -47,6 +45,6 @@ test("a recursive ACL change continues after a descendant that was deleted meanw
         )
       : Response.json({ children: [{ name: "b" }, { name: "lock" }], acl: OPEN_ACL, stat: statWith() }),
   );
-  assert.equal(await saveRecursively(), 1);
+  assert.equal((await saveRecursively()).descendants, 1);
   assert.equal(requests.at(-1)?.url, "/v1/acl/a");
 });

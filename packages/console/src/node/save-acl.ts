@@ -1,11 +1,17 @@
 import { formatCount } from "../components/format.ts";
 import { showCount, type Task } from "../components/task.ts";
-import { type AclEntry, childOf, listPages, readAcl, readNode, type Stat, writeAcl } from "../gateway/nodes.ts";
+import { type AclEntry, childOf, listPages, readAcl, writeAcl } from "../gateway/nodes.ts";
 import { paced } from "../gateway/paced.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 
 /** The server replaces password hashes with "x" for clients without the admin permission. */
 export const isMasked = ({ scheme, id }: AclEntry): boolean => scheme === "digest" && id.endsWith(":x");
+
+/** Whether two ETags name the same version of an ACL, which users see with or without its password hashes. */
+export const isSameVersion = (a: string, b: string): boolean => a.replace(".masked", "") === b.replace(".masked", "");
+
+const CHANGED =
+  "Nothing was saved: the permissions changed while you were editing them. Review them, then keep or cancel your changes.";
 
 /** Adds the number of changes that were applied before an error, if any were. */
 const withProgress = (error: Error, writtenCount: number, total: number): Error =>
@@ -18,8 +24,7 @@ const withProgress = (error: Error, writtenCount: number, total: number): Error 
 export interface AclEdit {
   readonly path: string;
   readonly acl: readonly AclEntry[];
-  /** The znode's czxid and the ETag of its ACL when the edit began. */
-  readonly czxid: Stat["czxid"];
+  /** The ETag of the ACL that the user saw. */
   readonly etag: string;
   readonly isRecursive: boolean;
   /** Called before each write. */
@@ -29,12 +34,10 @@ export interface AclEdit {
 /**
  * Sets the ACL of a znode, and optionally of its descendants. Children come first, because the new ACL may forbid access
  * through the parent. This is not atomic, since a multi cannot set ACLs.
- * @returns the number of descendants that were changed
+ * @returns the number of descendants that were changed, and the new ETag
  */
-export async function saveAcl(edit: AclEdit, task?: Task): Promise<number> {
-  const { path, acl, czxid, etag, isRecursive, isCancelled } = edit;
-  if (acl.some(isMasked))
-    throw new Error("Nothing was saved: a password hash is masked. Sign in as an administrator of this node.");
+export async function saveAcl(edit: AclEdit, task?: Task): Promise<{ descendants: number; etag: string }> {
+  const { path, acl, etag, isRecursive, isCancelled } = edit;
   const paths = [path];
   if (isRecursive) {
     for await (const page of listPages(path, {
@@ -52,22 +55,22 @@ export async function saveAcl(edit: AclEdit, task?: Task): Promise<number> {
     }
   }
   // This znode is written last, so the version check of that write comes too late for its descendants.
-  const [node, current] = await Promise.all([paced(() => readNode(path), task), paced(() => readAcl(path), task)]);
-  if (node.stat.czxid !== czxid) throw new Error("Nothing was saved: the node was deleted and recreated. Reload it.");
-  if (current.etag !== etag) throw new Error("Nothing was saved: the permissions changed while you were editing them.");
+  if (!isSameVersion((await paced(() => readAcl(path), task)).etag, etag)) throw new Error(CHANGED);
+  let savedEtag = etag;
   let writtenCount = 0;
   for (const target of paths.toReversed()) {
     try {
       task?.signal.throwIfAborted();
       if (task !== undefined) showCount(task, "Saving", { done: writtenCount, total: paths.length });
       if (isCancelled()) throw new Error(`Saving the permissions of ${path} was cancelled.`);
-      await paced(() => writeAcl(target, acl, target === path ? etag : undefined), task);
+      savedEtag = await paced(() => writeAcl(target, acl, target === path ? etag : undefined), task);
       writtenCount++;
     } catch (error) {
       // A descendant, such as a lock node, may have been deleted since the listing.
       if (target !== path && hasErrorCode(error, "NONODE")) continue;
+      if (writtenCount === 0 && hasErrorCode(error, "BADVERSION")) throw new Error(CHANGED);
       throw withProgress(error as Error, writtenCount, paths.length);
     }
   }
-  return writtenCount - 1;
+  return { descendants: writtenCount - 1, etag: savedEtag };
 }

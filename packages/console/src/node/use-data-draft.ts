@@ -1,5 +1,5 @@
 import { useLayoutEffect, useState } from "preact/hooks";
-import { notify } from "../components/notices.tsx";
+import { notifierOfAction, notify } from "../components/notices.tsx";
 import { type Node, nameOf } from "../gateway/nodes.ts";
 import { hasErrorCode, wasRefused } from "../gateway/request.ts";
 import { detectFormat, type Format, findSyntaxError, formatsFor, fromText, toText } from "./data-formats.ts";
@@ -39,6 +39,10 @@ function findOwnWrite({ node: seen, writes }: Base, node: Node) {
 
 const hadNoEffect = (error: unknown): boolean =>
   wasRefused(error) || isConflict(error) || hasErrorCode(error, "QUOTAEXCEEDED", "THROTTLEDOP", "NOTREADONLY");
+
+/** Returns the version that a draft started from, for a page that has not been able to read the znode. */
+export const nodeOfDraft = (path: string): ShownNode | undefined =>
+  new DraftSlot<EditedText, Base>("data", path).current?.base.node;
 
 export interface DataDraft {
   readonly draft: Draft<EditedText, Base> | undefined;
@@ -109,11 +113,12 @@ export function useDataDraft(node: ShownNode, reload: () => Promise<void>): Data
     keep: () => draft && slot.update({ base: baseOf(node, draft.value.format) }),
     discard: () => slot.discard(),
     async save(isStrict) {
+      const report = notifierOfAction();
       try {
         if (await slot.save((sent) => write(sent, isStrict))) reportSaved();
       } catch (error) {
         if (isConflict(error)) return true;
-        notify((error as Error).message, true);
+        report((error as Error).message, true);
       }
       return false;
     },

@@ -4,6 +4,7 @@ import type { NodeEvent } from "@vivarium/gateway/responses";
 import { LiveNodes } from "../gateway/live.ts";
 import { childOf, listNames, listPages, type Stat } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
+import { onIdentityEnd } from "../gateway/sign-in.ts";
 import { Outline } from "./outline.ts";
 
 /** Stats are not loaded for a znode with more children than this. */
@@ -19,7 +20,8 @@ const HIGHLIGHT_MS = 1500;
  * a row when its znode changes. The longer a listing takes, the less often it is repeated.
  */
 class NodeTree {
-  readonly outline = new Outline();
+  /** Replaced when the identity ends. A listing that was requested for an earlier outline is dropped. */
+  outline = new Outline();
   /** Incremented whenever the rows need to be rendered again. */
   readonly revision = signal(0);
   readonly #stats = new Map<string, Stat>();
@@ -77,12 +79,14 @@ class NodeTree {
    * @throws GatewayError
    */
   async open(path: string): Promise<void> {
+    const { outline } = this;
     this.#loading.add(path);
     this.#changed();
     const { names, zxid } = await listNames(path).finally(() => {
       this.#loading.delete(path);
       this.#changed();
     });
+    if (outline !== this.outline) return;
     this.#readAt.set(path, zxid);
     // Markers come and go with the writes of recipes, and would move all rows below them.
     this.outline.setChildren(
@@ -99,8 +103,10 @@ class NodeTree {
   }
 
   async #loadStats(path: string): Promise<void> {
+    const { outline } = this;
     try {
       for await (const page of listPages(path, { recursive: false, include: "stat" })) {
+        if (outline !== this.outline) return;
         for (const { name, stat } of page)
           if (stat !== undefined && !isMarker(name)) this.#stats.set(childOf(path, name), stat);
       }
@@ -137,6 +143,20 @@ class NodeTree {
     this.#live.restart();
     this.reload();
     void this.reveal(this.#selected);
+  }
+
+  /** Forgets everything that the previous identity has read, and starts again. */
+  reset(): void {
+    this.outline = new Outline();
+    for (const known of [this.#changedMs, this.#reading, this.#loading, this.#readAt]) known.clear();
+    this.show([]);
+    this.restart();
+    this.#changed();
+  }
+
+  /** Reloads a znode after a change of its ACL, for which ZooKeeper sends no event. */
+  reloadNode(path: string): void {
+    this.#handleEvent({ type: "gap", path });
   }
 
   #handleEvent(event: NodeEvent): void {
@@ -181,3 +201,4 @@ class NodeTree {
 }
 
 export const tree = new NodeTree();
+onIdentityEnd(() => tree.reset());

@@ -1,17 +1,18 @@
-import { signal, useSignalEffect } from "@preact/signals";
+import { useSignalEffect } from "@preact/signals";
 import { parentOf } from "@vivarium/core/protocol";
 import { ChevronRight } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
 import { Loading } from "../components/loading.tsx";
 import { attempt } from "../components/notices.tsx";
 import { VirtualList } from "../components/virtual-list.tsx";
+import { identitySignal } from "../gateway/sign-in.ts";
 import { currentRoute, goToNode } from "../router.ts";
 import { NodeBadge } from "./node-badge.tsx";
 import { tree } from "./node-tree.ts";
 import type { Row } from "./outline.ts";
 
 /** The paths selected for a bulk action. */
-export const selection = signal<ReadonlySet<string>>(new Set());
+export const selection = identitySignal<ReadonlySet<string>>(new Set());
 
 /** The live tree in the sidebar, with the usual keyboard navigation of a file manager. */
 export function TreeView() {

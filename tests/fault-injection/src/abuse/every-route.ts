@@ -40,6 +40,7 @@ const VALUES: Readonly<Record<string, string>> = {
 /** The JSON bodies that name a path, by route. Any other route gets an empty object. */
 const BODIES: Readonly<Record<string, (path: string) => object>> = {
   "/v1/acl/{path}": () => ({ acl: [{ scheme: "world", id: "anyone", perms: "rwcda" }] }),
+  "/v1/acl-preview/{path}": () => ({ ids: [{ scheme: "digest", id: "user" }] }),
   "/v1/events": (path) => ({ paths: [path] }),
   "/v1/multi": (path) => ({
     operations: times(Math.min(10_000, Math.ceil(500_000 / path.length)), () => ({ op: "check", path, version: 0 })),

@@ -214,6 +214,12 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
     ...writeExpectation(204, nodeUrl("/v1/acl")),
     body: () => ({ acl: [{ scheme: "world", id: "anyone", perms: "r" }] }),
   },
+  // It tells callers only about their own identities.
+  "POST /v1/acl-preview/*": {
+    rule: client,
+    url: nodeUrl("/v1/acl-preview"),
+    body: () => ({ ids: [{ scheme: "digest", id: "owner" }] }),
+  },
   "POST /v1/multi": {
     ...writeExpectation(200, () => "/v1/multi"),
     body: ({ node }) => ({ operations: [{ op: "set", path: node, text: "new" }] }),

@@ -334,6 +334,7 @@ const gatewaySamples: readonly Sample[] = [
   gateway("PUT /v1/nodes/*", 201, { rest: "/t/put/a", query: { parents: "true" }, body: data }),
   gateway("PUT /v1/nodes/*", 412, { rest, headers: { "if-match": '"7.7"' }, body: data }, { detail: "conditional" }),
   gateway("POST /v1/nodes/*", 201, { rest, query: { prefix: "post", parents: "true" }, body: data }),
+  gateway("POST /v1/acl-preview/*", 200, { rest, body: { ids: [{ scheme: "digest", id: "user" }] } }),
   gateway("PUT /v1/acl/*", 204, { rest: "/t/a", headers: { "if-match": "*" }, body: { acl: entries } }),
   gateway("POST /v1/multi", 200, {
     body: {
