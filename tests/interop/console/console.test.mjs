@@ -114,7 +114,8 @@ if (long && against.includes("apache")) {
   test("the console against apache", (t) =>
     runSteps(t, startApache, {
       ...steps,
-      ...dataSteps, ...credentialSteps,
+      ...dataSteps,
+      ...credentialSteps,
       ...dialogSteps,
       ...editSteps,
       ...importSteps,
@@ -125,7 +126,8 @@ if (long && against.includes("apache")) {
 }
 
 const slowSteps = {
-  ...dataSteps, ...credentialSteps,
+  ...dataSteps,
+  ...credentialSteps,
   ...dialogSteps,
   ...editSteps,
   ...importSteps,

@@ -174,6 +174,41 @@ export const credentialSteps = {
     await region(page, "Data").waitFor();
   },
 
+  async "permissions: an import and a restore ask before they remove the user's access"(context) {
+    const { page, server, gateway, tokens } = context;
+    await put(gateway, "/locking");
+    await open(page, gateway, "/nodes/locking");
+    await button(page, "Import").click();
+    const buffer = Buffer.from(JSON.stringify({ "/": { data: "new", acl: ["world:anyone:r"] } }));
+    await page.getByLabel("A file").setInputFiles({ name: "locking.json", mimeType: "application/json", buffer });
+    await page.getByLabel("Overwrite nodes").check();
+    await page.getByText("lose the admin permission on /locking.").waitFor();
+    assert.ok(await button(page.getByRole("dialog"), "Import").isDisabled());
+    await page.getByLabel("Replace the permissions anyway").check();
+    await confirm(page, "Import");
+    await region(page, "Permissions").getByText("read", { exact: true }).waitFor();
+    if (server.name === "apache") return;
+
+    await put(gateway, "/handed-over");
+    const permissions = await editAcl(page, gateway, "/handed-over");
+    await signIn(page, { "Or a token": tokens.good });
+    await permissions.getByLabel("Scheme").selectOption("token");
+    await permissions.getByLabel("Id", { exact: true }).fill((await page.getByTitle("Sign out").innerText()).trim());
+    await button(permissions, "Add entry").click();
+    await permissions.getByLabel("Scheme").last().selectOption("world");
+    await button(permissions, "Save").click();
+    await page.getByText("Permissions saved.").waitFor();
+    await setAcl(gateway, "/handed-over", [world("rwcda")], { authorization: `Bearer ${tokens.good}` });
+    await page.getByTitle("Sign out").click();
+    await button(page, "Sign in").waitFor();
+    await button(page, "History").click();
+    await button(region(page, "History"), "Permissions changed").last().click();
+    await button(page, "Restore this version").click();
+    await page.getByRole("dialog").getByText("lose the admin permission on /handed-over.").waitFor();
+    await confirm(page, "Save anyway");
+    await permissions.getByText("token:").waitFor();
+  },
+
   async "permissions: the panel follows other clients, and a draft outlasts their changes"({ page, gateway }) {
     await put(gateway, "/followed");
     await open(page, gateway, "/nodes/followed");

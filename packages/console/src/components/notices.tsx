@@ -30,7 +30,8 @@ export function notifierOfAction(): typeof notify {
   const generation = userGeneration.peek();
   return (text, isError) => {
     if (generation === userGeneration.peek()) notify(text, isError);
-    else if (isError === true) notify("An operation of the previous sign-in did not finish. Sign in to repeat it.", true);
+    else if (isError === true)
+      notify("An operation of the previous sign-in did not finish. Sign in to repeat it.", true);
   };
 }
 

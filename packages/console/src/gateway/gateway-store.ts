@@ -90,7 +90,7 @@ export class GatewayStore implements TreeStore {
   }
 
   /** Sends a write unless the task was cancelled. A write in flight is never aborted, so that its outcome is known. */
-  async #write(targets: readonly { readonly path: string }[], send: () => Promise<void>): Promise<void> {
+  async #write(targets: readonly { readonly path: string }[], send: () => Promise<unknown>): Promise<void> {
     this.#task.signal.throwIfAborted();
     try {
       await paced(send, this.#task);
@@ -135,7 +135,7 @@ async function statUnless(code: string, path: string, task: Task): Promise<NodeS
 }
 
 export const aclOf = ({ scheme, id, perms }: AclEntry): ACL => ({ id: { scheme, id }, perms: permsOf(perms) ?? 0 });
-const entryOf = ({ id, perms }: ACL): AclEntry => ({
+export const entryOf = ({ id, perms }: ACL): AclEntry => ({
   scheme: id.scheme ?? "",
   id: id.id ?? "",
   perms: permsText(perms),

@@ -1,6 +1,6 @@
 import { Plus } from "lucide-preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { Dialog, openDialog, runInDialog } from "../components/dialog.tsx";
+import { runInDialog } from "../components/dialog.tsx";
 import { formatCount } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { attempt, notifierOfAction } from "../components/notices.tsx";
@@ -11,6 +11,7 @@ import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { tree } from "../tree/node-tree.ts";
 import { AclList, EntryForm } from "./acl-entries.tsx";
+import { confirmPermissions } from "./confirm-access.tsx";
 import { type EditedEntry, hashSecrets } from "./digest-entries.ts";
 import { type Draft, DraftSlot } from "./drafts.ts";
 import { ownAccessWarning, previewAcl } from "./own-access.ts";
@@ -87,15 +88,8 @@ async function checkAndSave(path: string, slot: AclSlot, isRecursive: boolean, r
     if (!(await slot.save(write))) return;
     report(`Permissions saved${descendants === 0 ? "" : `, including ${formatCount(descendants, "descendant")}`}.`);
   };
-  if (warnings.length > 0) {
-    openDialog(
-      <Dialog title="Save these permissions?" action="Save anyway" isDangerous isStoppable onSubmit={save}>
-        {warnings.map((warning) => (
-          <p key={warning}>{warning}</p>
-        ))}
-      </Dialog>,
-    );
-  } else if (isRecursive) runInDialog(`Save the permissions below ${path}`, save);
+  if (warnings.length > 0) confirmPermissions(warnings, save);
+  else if (isRecursive) runInDialog(`Save the permissions below ${path}`, save);
   else await save();
 }
 
@@ -162,15 +156,18 @@ export function AclPanel({ path }: { readonly path: string }) {
       </header>
       {stored instanceof Error && <p class="muted">{problemText(stored)}</p>}
       {draft === undefined && current !== undefined && <AclList acl={current.acl} />}
-      {draft !== undefined && current !== undefined && !draft.isSaving && !isSameVersion(current.etag, draft.base.etag) && (
-        <div class="conflict acl-conflict" role="alert">
-          The permissions changed while you were editing. They are now:
-          <AclList acl={current.acl} />
-          <button type="button" onClick={() => slot.update({ base: current })}>
-            Keep my changes
-          </button>
-        </div>
-      )}
+      {draft !== undefined &&
+        current !== undefined &&
+        !draft.isSaving &&
+        !isSameVersion(current.etag, draft.base.etag) && (
+          <div class="conflict acl-conflict" role="alert">
+            The permissions changed while you were editing. They are now:
+            <AclList acl={current.acl} />
+            <button type="button" onClick={() => slot.update({ base: current })}>
+              Keep my changes
+            </button>
+          </div>
+        )}
       {draft !== undefined && <AclForm entries={draft.value} onChange={(value) => slot.update({ value })} />}
     </section>
   );

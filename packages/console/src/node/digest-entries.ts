@@ -39,5 +39,7 @@ export async function hashSecrets(entries: readonly EditedEntry[], algorithm: Di
     if (secret.trim().length === computed.length) return `${id}:${secret.trim()}`;
     throw refusal(`the hash for ${id} is not a ${algorithm.toUpperCase()} hash. Enter the password instead`);
   };
-  return Promise.all(entries.map(async (entry) => ({ scheme: entry.scheme, id: await idOf(entry), perms: entry.perms })));
+  return Promise.all(
+    entries.map(async (entry) => ({ scheme: entry.scheme, id: await idOf(entry), perms: entry.perms })),
+  );
 }

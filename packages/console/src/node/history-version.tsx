@@ -4,13 +4,15 @@ import { aclEntryText, sameData, type Change as TreeChange } from "@vivarium/tre
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { runInDialog } from "../components/dialog.tsx";
-import { attempt, notify } from "../components/notices.tsx";
+import { attempt, notifierOfAction } from "../components/notices.tsx";
 import { aclOf } from "../gateway/gateway-store.ts";
 import { type AclEntry, aclEntryOf, multi, type Node, nameOf, readAcl, readNode, writeAcl } from "../gateway/nodes.ts";
-import { signInStatus } from "../gateway/sign-in.ts";
+import { signInStatus, userGeneration } from "../gateway/sign-in.ts";
+import { confirmPermissions } from "./confirm-access.tsx";
 import { detectFormat, formatsFor, isBinary, isSecret, toText } from "./data-formats.ts";
 import { SecretGuard } from "./data-panel.tsx";
 import { NewAclField, useNewAcl } from "./new-acl.tsx";
+import { ownAccessWarning } from "./own-access.ts";
 import { type Payload, unwrapPayload } from "./payload.ts";
 import { deletionOf, restoredLifetime } from "./restored-lifetime.ts";
 import { isMasked } from "./save-acl.ts";
@@ -102,9 +104,16 @@ function AclVersion({ path, change, onRestored }: VersionProps) {
   const restore = async () => {
     if (acl.some(isMasked)) throw maskedHashes(path);
     if ((await readAcl(path)).etag !== seen.etag) return setOutdated(true);
-    await writeAcl(path, acl, seen.etag);
-    notify(`Restored the permissions of ${path} to their state at ${change.zxid}.`);
-    onRestored();
+    const [report, generation] = [notifierOfAction(), userGeneration.peek()];
+    const save = async () => {
+      await writeAcl(path, acl, seen.etag);
+      report(`Restored the permissions of ${path} to their state at ${change.zxid}.`);
+      onRestored();
+    };
+    const warning = await ownAccessWarning([{ path, acl, before: seen.acl }]);
+    if (generation !== userGeneration.peek()) return;
+    if (warning === undefined) await save();
+    else confirmPermissions([warning], save);
   };
   const isCurrent = then === now && !acl.some(isMasked);
   return (
@@ -162,8 +171,9 @@ function DataVersion({ node, value, ...props }: DataVersionProps) {
     );
   }
   const restore = async () => {
+    const report = notifierOfAction();
     await (data === null ? removeData(seen) : saveData(seen, data));
-    notify(`Restored ${path} to its state at ${change.zxid}.`);
+    report(`Restored ${path} to its state at ${change.zxid}.`);
     onRestored();
   };
   const isOutdated = node === undefined || !hasSameVersion(seen, node);
@@ -204,6 +214,7 @@ function DeletedVersion({ path, change, changes, data, onRestored, children }: D
   const needsAcl = knownAcl === undefined || missingParents.length > 0;
   const restore = () =>
     runInDialog(`Restore ${path}`, async (task) => {
+      const report = notifierOfAction();
       if (knownAcl?.some(isMasked)) throw maskedHashes(path);
       const lifetime = restoredLifetime(changes, change);
       const acl = newAcl.chosen?.acl.map(aclOf);
@@ -213,7 +224,7 @@ function DeletedVersion({ path, change, changes, data, onRestored, children }: D
       ];
       await writeAll(creates, task, "Restore the version again to finish.");
       const remark = lifetime === undefined ? " It is persistent, because the history does not show its kind." : "";
-      notify(`Restored ${path} to its state at ${change.zxid}.${remark}`);
+      report(`Restored ${path} to its state at ${change.zxid}.${remark}`);
       onRestored();
     });
   const legend =

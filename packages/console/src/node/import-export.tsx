@@ -10,6 +10,7 @@ import { notify } from "../components/notices.tsx";
 import type { Task } from "../components/task.ts";
 import { checkPath, childOf, nameOf } from "../gateway/nodes.ts";
 import { goToNode } from "../router.ts";
+import { useAccessConsent } from "./confirm-access.tsx";
 import { createsOf, exportOf, type ImportPlan, planImport, readExport } from "./export-format.ts";
 import { NewAclField, OWN_ACL, useNewAcl } from "./new-acl.tsx";
 import { MAX_PREVIEW_NAMES, readSubtree, writeAll } from "./subtree.ts";
@@ -117,6 +118,7 @@ export function ImportDialog({ path }: { readonly path: string }) {
   const missingParents = validPlan?.missingParents ?? [];
   const creates = validPlan === undefined ? [] : createsOf(validPlan, newAcl.chosen?.acl ?? OWN_ACL);
   const changes = [...creates, ...(overwrites ? (validPlan?.updates ?? []) : [])];
+  const consent = useAccessConsent(overwrites ? validPlan?.updates : undefined);
   const choose = async (file: File | undefined) => {
     setChosen(file && { file });
     if (file === undefined) return;
@@ -136,7 +138,9 @@ export function ImportDialog({ path }: { readonly path: string }) {
     <Dialog
       title="Import a subtree"
       action="Import"
-      isReady={validPlan !== undefined && (missingParents.length === 0 || newAcl.chosen !== undefined)}
+      isReady={
+        validPlan !== undefined && consent.isReady && (missingParents.length === 0 || newAcl.chosen !== undefined)
+      }
       isStoppable
       onSubmit={submit}
     >
@@ -181,6 +185,7 @@ export function ImportDialog({ path }: { readonly path: string }) {
               Overwrite nodes with different data or ACLs
             </label>
           )}
+          {consent.field}
         </>
       )}
     </Dialog>

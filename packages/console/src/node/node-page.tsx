@@ -34,9 +34,11 @@ export function NodePage({ path }: { readonly path: string }) {
   const isMissing = hasErrorCode(error, "NONODE");
   const mayRelease = node !== undefined || (isMissing && signInStatus.value.user !== null);
   useLayoutEffect(() => void (mayRelease && new DraftSlot("data", path).release()), [mayRelease]);
-  const dataNode = error === undefined ? lastRead : hasDraft("data", path) ? (lastRead ?? nodeOfDraft(path)) : undefined;
+  const dataNode =
+    error === undefined ? lastRead : hasDraft("data", path) ? (lastRead ?? nodeOfDraft(path)) : undefined;
   // A user with only the admin permission can repair the ACL.
-  const showsAcl = node !== undefined || hasErrorCode(error, "NOAUTH") || hasDraft("acl", path) || hasWithheldDraft(path);
+  const showsAcl =
+    node !== undefined || hasErrorCode(error, "NOAUTH") || hasDraft("acl", path) || hasWithheldDraft(path);
   return (
     <main class="node">
       <h1 class="visually-hidden">{path}</h1>

@@ -54,5 +54,7 @@ export async function ownAccessWarning(changes: readonly AclChange[]): Promise<s
     others.length > 0 && formatCount(others.length, "other node"),
   ].filter(Boolean);
   const loss = `You will lose the ${lost.join(" and ")} permission${lost.length > 1 ? "s" : ""} on ${where.join(" and ")}.`;
-  return lost.includes("admin") ? `${loss} Only the superuser or a user with the admin permission can undo that.` : loss;
+  return lost.includes("admin")
+    ? `${loss} Only the superuser or a user with the admin permission can undo that.`
+    : loss;
 }

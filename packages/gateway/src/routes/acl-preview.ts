@@ -48,7 +48,8 @@ export const aclPreview = route({
       if (scheme === "digest") return id === ownDigest;
       if (scheme === "auth") return login !== undefined || known.some(({ authScheme }) => authScheme !== "ip");
       return known.some(
-        ({ authScheme, user }) => authScheme === scheme && (scheme === "ip" ? isInNetwork(user ?? "", id) : user === id),
+        ({ authScheme, user }) =>
+          authScheme === scheme && (scheme === "ip" ? isInNetwork(user ?? "", id) : user === id),
       );
     };
     const isSuperuser = known.some(({ authScheme }) => authScheme === "super");
