@@ -221,7 +221,7 @@ export const operatorSteps = {
       h: ".change",
       2: "h1:text-is('Services')",
       3: ".search",
-      4: ".events li",
+      4: "main :text-is('watching')",
       5: "h1",
       6: "td",
       7: "canvas",
