@@ -122,7 +122,7 @@ export const lockSteps = {
     for (const name of ["billing", "old/fax"]) await itemIn(page, "Problems", `${name} has no instances`).waitFor();
 
     // The server does this to an empty container within a minute.
-    await zk.delete("/registry/billing").catch(ignore);
+    for (const name of ["old/fax", "billing"]) await zk.delete(`/registry/${name}`).catch(ignore);
     await button(page, "Forget /registry/billing").waitFor();
     await assertAccessible(page, axe, "the overview");
     // An incomplete search must not clear the alarm either.
@@ -136,6 +136,7 @@ export const lockSteps = {
     await button(page, "Forget /registry/billing").click();
     await page.getByText("3 services").waitFor();
 
+    await zk.delete("/registry/old").catch(ignore);
     await signIn(page, { User: "anna", Password: "pass" });
     await page.getByRole("link", { name: "fax 0 instances" }).waitFor();
     await page.getByTitle("Sign out").click();

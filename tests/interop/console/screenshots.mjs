@@ -44,6 +44,7 @@ async function takeScreenshots(browser, gateway, workers) {
   await take("dead-letter", "/nodes/shop/queues/mail-dead/dead-0000000000", { width: 1280, height: 450 }, waitForNode);
   await take("queue", "/nodes/shop/queues/mail", { width: 1380, height: 560 }, async (page) => {
     await page.getByText("550 mailbox").first().waitFor();
+    await page.locator(".row-actions button:disabled").first().waitFor({ state: "detached" });
     await page.locator(".row.current .badge").waitFor();
   });
   await take("service", "/nodes/shop/services/orders", { width: 1380, height: 380 }, async (page) => {

@@ -3,6 +3,7 @@
  * gone, and ZooKeeper then has no trace of the service.
  */
 import { effect } from "@preact/signals";
+import { parentOf } from "@vivarium/core/protocol";
 import type { Responses } from "@vivarium/gateway/responses";
 import { getJson } from "../gateway/nodes.ts";
 import { gatewayUrl } from "../gateway/request.ts";
@@ -51,14 +52,16 @@ export async function withKnownServices<Found extends Search>(
 ): Promise<Omit<Found, "services"> & { readonly services: Service[] }> {
   signal.throwIfAborted();
   const { user } = signInStatus.peek();
-  const current = new Map(found.services.map(({ path }) => [path, user]));
+  // The emptied folder of a known service looks like a service without instances.
+  const folders = new Set([...known.peek().keys()].map(parentOf));
+  const services: Service[] = found.services.filter(({ path, instances }) => instances > 0 || !folders.has(path));
+  const current = new Map(services.map(({ path }) => [path, user]));
   const others = [...known.peek()].filter(([path]) => !current.has(path));
   known.value = new Map([...others, ...current].slice(-MAX_REMEMBERED));
   // The user can change while the page is not loaded, which does not reset `known`.
   const missing = others.filter(
     ([path, seenBy]) => (seenBy === null || seenBy === user) && (base === "/" || `${path}/`.startsWith(`${base}/`)),
   );
-  const services: Service[] = [...found.services];
   for (const [path] of found.isComplete ? missing : missing.slice(-MAX_LOOKUPS)) {
     const search = found.isComplete ? undefined : await getJson("services", { path, signal });
     const service = search?.services.find((each) => each.path === path);
