@@ -63,6 +63,8 @@ export async function probeAlgorithm({ zk, login }: DigestSession, path: string)
       if (!(error instanceof RequestError)) throw error;
       const { index = 0 } = error;
       if (error instanceof NoAuthError && index > 1 && index % 2 === 1) return omissions[(index - 1) / 2];
+      // Every check has passed, so the session bypasses ACLs.
+      if (index === 2 * omissions.length) return undefined;
     }
   }
   return undefined;

@@ -370,6 +370,7 @@ export const dataSteps = {
     await page.getByLabel("read", { exact: true }).uncheck();
     await page.getByLabel("Apply recursively").check();
     await button(page, "Save").click();
+    await confirm(page, "Save anyway");
     await page.getByText("including 2 descendants").waitFor();
     assert.equal((await sendToGateway(gateway, "GET", "/nodes/shut/a/b", { headers: basicAuth("anna") })).status, 403);
   },

@@ -45,7 +45,7 @@ export function EntryForm({ entry, onChange }: EntryFormProps) {
   const toggle = (letter: string) =>
     onChange({ ...entry, perms: perms.includes(letter) ? perms.replace(letter, "") : perms + letter });
   return (
-    <li>
+    <li class="acl-entry">
       <select
         aria-label="Scheme"
         value={scheme}
@@ -71,10 +71,10 @@ export function EntryForm({ entry, onChange }: EntryFormProps) {
             <input type="checkbox" checked={perms.includes(letter)} onChange={() => toggle(letter)} /> {name}
           </label>
         ))}
+        <button type="button" class="subtle" aria-label="Remove entry" onClick={() => onChange(undefined)}>
+          <X size={14} />
+        </button>
       </span>
-      <button type="button" class="subtle" aria-label="Remove entry" onClick={() => onChange(undefined)}>
-        <X size={14} />
-      </button>
     </li>
   );
 }
