@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CreateMode, connect } from "@vivarium/client";
+import { acl, CreateMode, connect, digestACL } from "@vivarium/client";
 import { startAdminFixture } from "../testing/admin-fixture.ts";
 
 test("history returns the newest changes that fit into 8 MiB of JSON", async (t) => {
@@ -52,6 +52,31 @@ test("the history of a deleted node says what kind of node it was", async (t) =>
       ["container", undefined],
       ["ephemeral", undefined],
       ["persistent", undefined],
+    ],
+  );
+});
+
+test("a delete has the node's last ACL, whose password hashes need the admin permission", async (t) => {
+  const { server, admin } = await startAdminFixture(t, {});
+  const zk = await connect(`127.0.0.1:${server.address.port}`);
+  t.after(() => zk.close());
+  const owner = digestACL("anna", "password");
+  for (const perms of ["r", "ra"]) {
+    await zk.create("/node", null, { acl: [acl("world", "anyone", perms), owner] });
+    await zk.delete("/node");
+  }
+  const response = await admin.commands?.run({
+    name: "history",
+    method: "GET",
+    query: new URLSearchParams({ path: "/node" }),
+    caller: { via: "gateway", address: "127.0.0.1", certificate: null, credentials: undefined },
+  });
+  const changes = response?.data?.["changes"] as { what: string; acl: string[] }[];
+  assert.deepEqual(
+    changes.filter(({ what }) => what === "deleted").map((change) => change.acl),
+    [
+      ["world:anyone:r", "digest:anna:x:cdrwa"],
+      ["world:anyone:ra", `digest:${owner.id.id}:cdrwa`],
     ],
   );
 });
