@@ -323,7 +323,7 @@ test("every route counts each waiter of a semaphore once", async (t) => {
     await fixture.server.advance(0);
   }
   for (const path of ["/pool", "/pool/leases", "/pool/locks"]) {
-    assert.deepEqual(texts((await viewOf(fixture, path)).contenders), [..."aabcd"]);
+    assert.deepEqual(texts((await viewOf(fixture, path)).contenders), ["a", "a", "b", "c", "d"]);
     const { locks } = (await (await fixture.send("GET", `/v1/overview${path}`)).json()) as Responses["overview"];
     assert.deepEqual(locks, [{ path: "/pool/leases", type: "semaphore", holders: 2, waiting: 3, holder: "a" }]);
   }
