@@ -1,7 +1,7 @@
-import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { formatSize } from "../components/format.ts";
 import { attempt } from "../components/notices.tsx";
+import { SecretGuard } from "../components/secret-guard.tsx";
 import { type Node, nameOf } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { onIdentityEnd, signInStatus } from "../gateway/sign-in.ts";
@@ -13,7 +13,6 @@ import {
   formatsFor,
   fromText,
   isBinary,
-  isSecret,
   prettyPrint,
   toText,
 } from "./data-formats.ts";
@@ -179,22 +178,20 @@ export function DataPanel({ node, error, reload }: DataPanelProps) {
           {isStrict ? problem : `This is not valid ${formatNames[format]}, but you can save it as it is. ${problem}`}
         </p>
       )}
-      <SecretGuard
-        isEmpty={data.length === 0 && failure === undefined}
-        isSecret={isSecret(node.path)}
-        isOpen={draft !== undefined}
-      >
-        {isReadable && failure !== undefined && <FailureDetails {...failure} />}
-        <TextArea
-          name={[format, draft === undefined ? `${node.stat.mzxid} ${node.stat.mtime}` : revision].join(" ")}
-          text={text ?? shownText}
-          format={format}
-          isEditable={draft !== undefined}
-          compareWith={showsDiff ? savedText : undefined}
-          onChange={(next) => editing.change({ text: next, format })}
-          onSave={() => void save()}
-        />
-      </SecretGuard>
+      {(draft !== undefined || data.length > 0 || failure !== undefined) && (
+        <SecretGuard path={node.path} isOpen={draft !== undefined}>
+          {isReadable && failure !== undefined && <FailureDetails {...failure} />}
+          <TextArea
+            name={[format, draft === undefined ? `${node.stat.mzxid} ${node.stat.mtime}` : revision].join(" ")}
+            text={text ?? shownText}
+            format={format}
+            isEditable={draft !== undefined}
+            compareWith={showsDiff ? savedText : undefined}
+            onChange={(next) => editing.change({ text: next, format })}
+            onSave={() => void save()}
+          />
+        </SecretGuard>
+      )}
     </section>
   );
 }
@@ -224,25 +221,6 @@ function FailureDetails({ id, attempts, error, cause, stack }: Failure) {
           ),
       )}
     </dl>
-  );
-}
-
-interface SecretGuardProps {
-  readonly isEmpty: boolean;
-  readonly isSecret: boolean;
-  readonly isOpen: boolean;
-  readonly children: ComponentChildren;
-}
-
-/** Renders the editor, unless the data is empty or is a secret that the user has not revealed. */
-export function SecretGuard({ isEmpty, isSecret, isOpen, children }: SecretGuardProps) {
-  const [isRevealed, setRevealed] = useState(!isSecret);
-  if (isEmpty && !isOpen) return null;
-  if (isOpen || isRevealed) return children;
-  return (
-    <button type="button" onClick={() => setRevealed(true)}>
-      Show the secret
-    </button>
   );
 }
 

@@ -5,12 +5,12 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { runInDialog } from "../components/dialog.tsx";
 import { attempt, notifierOfAction } from "../components/notices.tsx";
+import { SecretGuard } from "../components/secret-guard.tsx";
 import { aclOf } from "../gateway/gateway-store.ts";
 import { type AclEntry, aclEntryOf, multi, type Node, nameOf, readAcl, readNode, writeAcl } from "../gateway/nodes.ts";
 import { signInStatus, userGeneration } from "../gateway/sign-in.ts";
 import { confirmPermissions } from "./confirm-access.tsx";
-import { detectFormat, formatsFor, isBinary, isSecret, toText } from "./data-formats.ts";
-import { SecretGuard } from "./data-panel.tsx";
+import { detectFormat, formatsFor, isBinary, toText } from "./data-formats.ts";
 import { NewAclField, useNewAcl } from "./new-acl.tsx";
 import { ownAccessWarning } from "./own-access.ts";
 import { type Payload, unwrapPayload } from "./payload.ts";
@@ -151,7 +151,7 @@ function DataVersion({ node, value, ...props }: DataVersionProps) {
   const seenText = seen && toText(seen.payload.bytes, format);
   const text = toText(payload.bytes, format);
   const view = (
-    <SecretGuard isEmpty={false} isSecret={isSecret(path)} isOpen={false}>
+    <SecretGuard path={path}>
       <TextArea
         name={[path, change.zxid, seen?.stat.mzxid].join(" ")}
         text={text}

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { Excerpt } from "../components/excerpt.tsx";
 import { formatCount } from "../components/format.ts";
+import { SecretGuard } from "../components/secret-guard.tsx";
 import { SkippedNodes } from "../components/skipped-nodes.tsx";
 import { identitySignal } from "../gateway/sign-in.ts";
 import { currentRoute, linkToNode } from "../router.ts";
@@ -125,7 +125,11 @@ function Results({ search }: { readonly search: Search }) {
         {found.map(({ path, excerpt }) => (
           <li key={path}>
             <a href={linkToNode(path)}>{path}</a>
-            {excerpt !== undefined && <Excerpt path={path} text={excerpt} />}
+            {excerpt !== undefined && (
+              <SecretGuard path={path}>
+                <code>{excerpt}</code>
+              </SecretGuard>
+            )}
           </li>
         ))}
       </ul>

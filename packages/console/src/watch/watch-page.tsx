@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
-import { Excerpt } from "../components/excerpt.tsx";
 import { formatCount, formatTime } from "../components/format.ts";
+import { SecretGuard } from "../components/secret-guard.tsx";
 import { SkippedNodes } from "../components/skipped-nodes.tsx";
 import { type Polled, usePolled } from "../components/use-polled.ts";
 import { childOf, getJson, readNode } from "../gateway/nodes.ts";
@@ -125,7 +125,11 @@ function Events({ log: { rows, dropped, hasDroppedGap } }: { readonly log: Event
             <span class={`tag ${type}`}>{verbs[type]}</span>
             {isChange({ type }) && <a href={linkToNode(path)}>{path}</a>}
             {note !== undefined && <em class="muted">{note}</em>}
-            {text !== undefined && <Excerpt path={path} text={text} />}
+            {text !== undefined && (
+              <SecretGuard path={path}>
+                <code>{text}</code>
+              </SecretGuard>
+            )}
           </li>
         ))}
       </ul>
