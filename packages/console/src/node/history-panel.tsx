@@ -67,10 +67,7 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
           node={node}
           change={selectedChange}
           changes={changes}
-          onRestored={() => {
-            setSelectedChange(undefined);
-            onRestored();
-          }}
+          onRestored={onRestored}
         />
       )}
     </section>

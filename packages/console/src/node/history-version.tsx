@@ -108,6 +108,7 @@ function AclVersion({ path, change, onRestored }: VersionProps) {
     const save = async () => {
       await writeAcl(path, acl, seen.etag);
       report(`Restored the permissions of ${path} to their state at ${change.zxid}.`);
+      await load();
       onRestored();
     };
     const warning = await ownAccessWarning([{ path, acl, before: seen.acl }]);
@@ -136,7 +137,7 @@ type DataVersionProps = VersionProps & { readonly node: ShownNode | undefined; r
 /** Compares earlier data with the current data. A restore replaces only the version that is shown. */
 function DataVersion({ node, value, ...props }: DataVersionProps) {
   const { path, change, onRestored } = props;
-  const [seen, setSeen] = useState(node);
+  const [compared, setCompared] = useState(node);
   const [earlier, setEarlier] = useState<{ data: Uint8Array | null; payload: Payload }>();
   useEffect(() => {
     const data = dataOf(value);
@@ -144,6 +145,8 @@ function DataVersion({ node, value, ...props }: DataVersionProps) {
   }, [value]);
   if (earlier === undefined) return null;
   const { data, payload } = earlier;
+  // Once the znode has this data, as after a restore, there is nothing left to overwrite.
+  const seen = node !== undefined && sameData(data, node.data) ? node : compared;
   const detected = detectFormat(payload.bytes, nameOf(path));
   // The current data of a counter may have another size.
   const format =
@@ -187,7 +190,7 @@ function DataVersion({ node, value, ...props }: DataVersionProps) {
         isReady={!isOutdated}
         onRestore={isCurrent ? undefined : () => void attempt(restore)}
       />
-      {isOutdated && <Outdated what="data" onCompare={() => setSeen(node)} />}
+      {isOutdated && <Outdated what="data" onCompare={() => setCompared(node)} />}
       {view}
     </>
   );
