@@ -21,6 +21,10 @@ test("a value is listed only with the event that wrote it", () => {
     ],
     [[write(1, 2)], [undefined]],
     [
+      [write(1, 1), write(1, 2)],
+      [undefined, undefined],
+    ],
+    [
       [write(1, 1), write(1, 1, "/b"), write(1, 1)],
       [undefined, "v1", "v1"],
     ],

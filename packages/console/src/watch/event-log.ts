@@ -43,8 +43,9 @@ export function withEvent(log: EventLog, event: NodeEvent, atMs: number): EventL
   const { type, path } = event;
   const row: Row = { nth: (log.rows[0]?.nth ?? 0) + 1, atMs, type, path, ...describe(event) };
   // A multi can write a znode several times with one zxid, and only its last write can be read.
+  const zxid = event.zxid ?? row.mzxid;
   const earlier = log.rows.map((old) => {
-    if (row.mzxid === undefined || old.mzxid !== row.mzxid || old.path !== path) return old;
+    if (zxid === undefined || old.mzxid !== zxid || old.path !== path) return old;
     return { nth: old.nth, atMs: old.atMs, type: old.type, path, note: OVERWRITTEN };
   });
   const dropped = earlier.length === MAX_ROWS ? earlier.pop() : undefined;
