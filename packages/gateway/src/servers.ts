@@ -319,7 +319,8 @@ export class Servers {
     zk: ZooKeeper,
     access?: AdminAccess,
   ): Promise<{ clients: Client[]; isKnown: boolean; isComplete: boolean; problems: string[] }> {
-    const [connected, dumps] = await Promise.all([
+    const [{ servers }, connected, dumps] = await Promise.all([
+      this.view(zk),
       this.connections(zk),
       this.#queryAll(zk, "dump", parseDump, access && { ...access, read: readAdminDump }),
     ]);
@@ -337,13 +338,19 @@ export class Servers {
       for (const connection of connections)
         clients.set(connection.session, { ...connection, server, ...ephemeralsOf(connection.session) });
     }
+    const unlocated = servers
+      .filter(({ client }) => client === null)
+      .map(
+        ({ id }) =>
+          `The client address of server ${id} is unknown, so its connections are missing. Add the address to its line in the membership.`,
+      );
     const isKnown = connected.results.size + dumps.results.size > 0;
     const isComplete = dumps.results.keys().some(({ state }) => state === "leader" || state === "standalone");
     return {
       clients: [...clients.values()],
       isKnown,
       isComplete,
-      problems: [...connected.problems, ...dumps.problems],
+      problems: [...unlocated, ...connected.problems, ...dumps.problems],
     };
   }
 

@@ -26,7 +26,7 @@ import { credentialSteps } from "./credential-steps.mjs";
 import { dataSteps } from "./data-steps.mjs";
 import { dialogSteps } from "./dialog-steps.mjs";
 import { editSteps } from "./edit-steps.mjs";
-import { errorSteps } from "./error-steps.mjs";
+import { errorSteps, sessionSteps } from "./error-steps.mjs";
 import { importSteps } from "./import-steps.mjs";
 import { lockSteps } from "./lock-steps.mjs";
 import { operatorSteps, superUser } from "./operator-steps.mjs";
@@ -122,6 +122,7 @@ if (long && against.includes("apache")) {
       ...recipeSteps,
       ...lockSteps,
       ...searchSteps,
+      ...sessionSteps,
     }));
 }
 
@@ -137,6 +138,7 @@ const slowSteps = {
   ...connectionSteps,
   ...tenantSteps,
   ...errorSteps,
+  ...sessionSteps,
   ...searchSteps,
 };
 

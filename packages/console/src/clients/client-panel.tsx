@@ -1,6 +1,6 @@
 import type { Responses } from "@vivarium/gateway/responses";
 import { X } from "lucide-preact";
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Dialog, openDialog } from "../components/dialog.tsx";
 import { formatCount } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
@@ -11,19 +11,32 @@ import { signInStatus } from "../gateway/sign-in.ts";
 import { linkToNode } from "../router.ts";
 
 const POLL_INTERVAL_MS = 3000;
+/** How long the gateway caches the servers' reports. */
+const REPORT_CACHE_MS = 1000;
 const sessionUrl = (session: string): string => `/v1/ensemble/clients/${session}`;
 
 type Session = Responses["ensemble/clients/{session}"];
 
+async function readSession(session: string, signal: AbortSignal): Promise<Session | null> {
+  try {
+    return (await (await request("GET", sessionUrl(session), { signal })).json()) as Session;
+  } catch (error) {
+    if (hasErrorCode(error, "SESSIONEXPIRED") && wasRefused(error)) return null;
+    throw error;
+  }
+}
+
 /** Polls a session. The value is null if the session has ended, and undefined while its state is unknown. */
 function useSession(session: string): Polled<Session | null> {
+  const hasResponse = useRef(false);
   const polled = usePolled(session, POLL_INTERVAL_MS, async (signal) => {
-    try {
-      return (await (await request("GET", sessionUrl(session), { signal })).json()) as Session;
-    } catch (error) {
-      if (hasErrorCode(error, "SESSIONEXPIRED") && wasRefused(error)) return null;
-      throw error;
-    }
+    const value = await readSession(session, signal);
+    const isFirst = !hasResponse.current;
+    hasResponse.current = true;
+    if (value !== null || !isFirst) return value;
+    // The first report may be older than the session.
+    await new Promise((resolve) => setTimeout(resolve, REPORT_CACHE_MS));
+    return readSession(session, signal);
   });
   return polled.problem === undefined ? polled : { ...polled, value: undefined };
 }
@@ -60,7 +73,7 @@ export function ClientPanel({ session, onEndedChange, onClose }: ClientPanelProp
       {!hasEnded && problem !== undefined && <p class="problem">{problem}</p>}
       {!hasEnded && value !== undefined && (
         <>
-          <p class="hint">Client: {value.address ?? "not connected"}</p>
+          <p class="hint">Client: {formatAddress(value.address, value.problems)}</p>
           {value.timeoutMs !== null && <p class="hint">Session timeout: {value.timeoutMs / 1000} s</p>}
           <Paths
             title="Ephemeral nodes"
@@ -100,6 +113,11 @@ export function ClientPanel({ session, onEndedChange, onClose }: ClientPanelProp
       )}
     </section>
   );
+}
+
+/** Formats a client's address. If the report has problems, a server that it omits may have the connection. */
+export function formatAddress(address: string | null, problems: readonly string[]): string {
+  return address ?? (problems.length === 0 ? "not connected" : "unknown");
 }
 
 /** Formats a session's number of ephemeral nodes, without passing off a partial count as the total. */

@@ -5,7 +5,7 @@ import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
 import { currentRoute } from "../router.ts";
-import { ClientPanel, formatEphemerals } from "./client-panel.tsx";
+import { ClientPanel, formatAddress, formatEphemerals } from "./client-panel.tsx";
 
 type Client = Responses["ensemble/clients"]["clients"][number];
 
@@ -56,7 +56,12 @@ export function ClientsPage() {
       )}
       <div class={selectedSession === undefined ? "" : "panels sessions"}>
         {clients.length > 0 && (
-          <Table clients={clients} selectedSession={selectedSession} onChoose={setSelectedSession} />
+          <Table
+            clients={clients}
+            problems={problems}
+            selectedSession={selectedSession}
+            onChoose={setSelectedSession}
+          />
         )}
         {selectedSession !== undefined && (
           <ClientPanel
@@ -73,11 +78,12 @@ export function ClientsPage() {
 
 interface TableProps {
   readonly clients: readonly Client[];
+  readonly problems: readonly string[];
   readonly selectedSession: string | undefined;
   readonly onChoose: (session: string) => void;
 }
 
-function Table({ clients, selectedSession, onChoose }: TableProps) {
+function Table({ clients, problems, selectedSession, onChoose }: TableProps) {
   return (
     <div class="panel table">
       <table>
@@ -108,7 +114,7 @@ function Table({ clients, selectedSession, onChoose }: TableProps) {
               <tr key={session} class={session === selectedSession ? "current" : ""}>
                 <td>
                   <button type="button" class="link" onClick={() => onChoose(session)}>
-                    {address ?? "not connected"}
+                    {formatAddress(address, problems)}
                   </button>
                 </td>
                 <td class="mono">{session}</td>

@@ -21,7 +21,7 @@ export interface ChangeLog {
 }
 
 const MAX_CHANGES = 10;
-/** A longer time between two polls is a gap, as in a hidden tab or during an outage. */
+/** A longer time between two polls is a gap, as during an outage. */
 const MAX_INTERVAL_MS = 3500;
 
 /** Adds a poll to the log. A poll with an unknown server ID is skipped, because the gateway did not know the membership. */

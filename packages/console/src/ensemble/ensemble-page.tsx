@@ -70,7 +70,14 @@ export function EnsemblePage() {
     },
     { keepsRate: true },
   );
-  useEffect(() => interruptChangeLog, []);
+  useEffect(() => {
+    // A hidden tab does not poll, and a server can restart in less time than counts as a gap.
+    document.addEventListener("visibilitychange", interruptChangeLog);
+    return () => {
+      document.removeEventListener("visibilitychange", interruptChangeLog);
+      interruptChangeLog();
+    };
+  }, []);
   const version = view.value?.version ?? 0;
   const isWritable = signInStatus.value.isWritable && version > 0;
   const problems = [
