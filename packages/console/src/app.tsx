@@ -184,6 +184,7 @@ function Header() {
         type="button"
         class="subtle"
         aria-label={isDark.value ? "Light theme" : "Dark theme"}
+        data-repeatable
         onClick={switchTheme}
       >
         {isDark.value ? <Sun size={16} /> : <Moon size={16} />}

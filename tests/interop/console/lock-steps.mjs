@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { until } from "@vivarium/test-support/processes";
 import { Perms, text } from "../../../packages/client/src/index.ts";
 import { ClusterJob, Mutex, Queue, Semaphore, ServiceDiscovery } from "../../../packages/recipes/src/index.ts";
-import { assertAccessible, button, edit, open, region, signIn } from "./helpers.mjs";
+import { assertAccessible, button, edit, open, region, row, signIn } from "./helpers.mjs";
 
 const ignore = () => {};
 const ADMIN_ONLY = [{ perms: Perms.ADMIN, id: { scheme: "world", id: "anyone" } }];
@@ -50,6 +50,75 @@ export const lockSteps = {
     await edit(page, "Permissions");
     await (await startDoubleClick(page, button(page, "Remove entry").first()))();
     assert.equal(await button(page, "Remove entry").count(), 2);
+  },
+
+  async "quick clicks on a toggle or on Add entry all count"({ page, gateway, connectClient }) {
+    await (await connectClient()).ensurePath("/quick/twig");
+    await open(page, gateway, "/nodes/quick/twig");
+    await button(page, "Dark theme").dblclick();
+    assert.equal(await button(page, "Dark theme").count(), 1);
+    await row(page, "twig").waitFor();
+    await row(page, "quick").getByRole("button").click({ clickCount: 3 });
+    assert.equal(await row(page, "quick").getAttribute("aria-expanded"), "false");
+    await edit(page, "Permissions");
+    await button(page, "Add entry").dispatchEvent("click", { detail: 2 });
+    assert.equal(await button(page, "Remove entry").count(), 2);
+  },
+
+  async "an idle lock that was seen in use is no dead service"({ page, gateway, connectClient }) {
+    const zk = await connectClient();
+    const discovery = new ServiceDiscovery(zk, "/mixed", { onError: ignore });
+    await discovery.register({ name: "mail" });
+    await zk.ensurePath("/mixed/lock");
+    const mutex = new Mutex(zk, "/mixed/lock");
+    await (await mutex.acquire()).release();
+    await open(page, gateway, "/services/mixed");
+    await page.getByText("2 services").waitFor();
+    const lock = await mutex.acquire();
+    await page.getByText("1 service", { exact: true }).waitFor();
+    await lock.release();
+    await discovery.register({ name: "orders" });
+    await page.getByRole("link", { name: "orders 1 instance" }).waitFor();
+    assert.equal(await page.getByText("0 instances").count(), 0);
+  },
+
+  async "a remembered service is shown only to the user who saw it"({ page, gateway, connectClient }) {
+    const zk = await connectClient();
+    await new ServiceDiscovery(zk, "/owned", { onError: ignore }).register({ name: "mail" });
+    await open(page, gateway, "/services/owned");
+    await signIn(page, { User: "anna", Password: "pass" });
+    await page.getByTitle("Sign out").waitFor();
+    const worker = await connectClient();
+    await new ServiceDiscovery(worker, "/owned/team", { onError: ignore }).register({ name: "payroll" });
+    // The search answers before the page knows who is signed in.
+    await page.goto("about:blank");
+    const searched = page.waitForEvent("requestfinished", (request) => /v1\/(services|overview)/.test(request.url()));
+    await page.route(/v1\/sign-in/, (route) => searched.then(() => route.continue()));
+    await open(page, gateway, "/services/owned");
+    await page.getByRole("link", { name: "payroll 1 instance" }).waitFor();
+    await page.goto("about:blank");
+    await page.unrouteAll();
+    await page.context().clearCookies();
+    await worker.close();
+    await zk.delete("/owned/team/payroll").catch(ignore);
+    await zk.delete("/owned/team").catch(ignore);
+    await open(page, gateway, "/services/owned");
+    await page.getByRole("link", { name: "mail 1 instance" }).waitFor();
+    assert.equal(await page.getByText("payroll").count(), 0);
+
+    // An expired sign-in hides the alarm until the same user returns.
+    await signIn(page, { User: "anna", Password: "pass" });
+    await page.getByTitle("Sign out").waitFor();
+    const billing = await new ServiceDiscovery(zk, "/owned", { onError: ignore }).register({ name: "billing" });
+    await page.getByRole("link", { name: "billing 1 instance" }).waitFor();
+    await billing[Symbol.asyncDispose]();
+    await zk.delete("/owned/billing").catch(ignore);
+    await button(page, "Forget /owned/billing").waitFor();
+    await page.context().clearCookies();
+    await page.getByTitle("Sign out").waitFor({ state: "detached" });
+    await page.getByText("1 service", { exact: true }).waitFor();
+    await signIn(page, { User: "anna", Password: "pass" });
+    await button(page, "Forget /owned/billing").waitFor();
   },
 
   async "Retry is disabled at the moment when another client moves its row"({ page, gateway, connectClient }) {

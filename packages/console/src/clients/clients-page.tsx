@@ -1,7 +1,8 @@
 import type { Responses } from "@vivarium/gateway/responses";
 import { useState } from "preact/hooks";
-import { formatCount, formatDateTime, formatRelativeTime } from "../components/format.ts";
+import { formatCount } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
+import { Time } from "../components/time.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
 import { currentRoute } from "../router.ts";
@@ -119,8 +120,8 @@ function Table({ clients, problems, selectedSession, onChoose }: TableProps) {
                 </td>
                 <td class="mono">{session}</td>
                 <td>{server ?? "–"}</td>
-                <td title={connectedAtMs === null ? "" : formatDateTime(connectedAtMs)}>
-                  {connectedAtMs === null ? "–" : formatRelativeTime(connectedAtMs, Date.now())}
+                <td>
+                  <Time ms={connectedAtMs} />
                 </td>
                 <td class="number">{received?.toLocaleString("en") ?? "–"}</td>
                 <td

@@ -4,12 +4,16 @@ import { useEffect, useState } from "preact/hooks";
 /** Longer than a double click, and than a user needs to notice that a list has moved. */
 const SETTLE_MS = 700;
 
+/** The controls that users click in quick succession, and on which a stray click is harmless. */
+const REPEATABLE = "[aria-pressed], [aria-expanded], [data-repeatable]";
+
 /**
- * Makes a double click on any button or link a single click. The first click can remove a row or close a dialog, and the
+ * Makes a double click on a button or link a single click. The first click can remove a row or close a dialog, and the
  * second would hit whatever takes its place. Register it for the capture phase.
  */
 export function dropRepeatedClick(event: MouseEvent): void {
-  if (event.detail < 2 || !(event.target instanceof Element) || event.target.closest("button, a") === null) return;
+  const control = event.target instanceof Element ? event.target.closest("button, a") : null;
+  if (event.detail < 2 || control === null || control.matches(REPEATABLE)) return;
   event.preventDefault();
   event.stopPropagation();
 }

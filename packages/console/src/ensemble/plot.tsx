@@ -5,6 +5,8 @@ import { isDark } from "../components/theme.ts";
 import type { Series } from "./history.ts";
 
 const HEIGHT_PX = 130;
+/** The least distance between labels of the time axis. The longest are like "23:59:59 GMT+10:30". */
+const TIME_LABEL_PX = 130;
 /** The minimum span of the time axis, so that the first samples appear at the right edge. */
 const MIN_SPAN_S = 60;
 /** The distances between grid lines. uPlot's default has 2.5 too, which the label of a count would round to 3. */
@@ -100,7 +102,7 @@ function optionsFor(box: HTMLElement, text: (value: number) => string): UPlot.Op
       y: { range: (_, __, max) => [0, Math.max(2, max * 1.1)] },
     },
     axes: [
-      { ...axis, size: 24, space: 90, values: (_, seconds) => seconds.map((at) => formatTime(at * 1000)) },
+      { ...axis, size: 24, space: TIME_LABEL_PX, values: (_, seconds) => seconds.map((at) => formatTime(at * 1000)) },
       { ...axis, size: 56, incrs: GRID_STEPS, values: (_, values) => values.map(text) },
     ],
     series: [

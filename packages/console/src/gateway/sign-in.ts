@@ -20,6 +20,10 @@ export const signInStatus = signal<SignInStatus>({
  */
 export const userGeneration = signal(0);
 
+const firstStatus = Promise.withResolvers<void>();
+/** Resolves when `signInStatus` has come from the gateway. Until then its user is null, whoever is signed in. */
+export const signInStatusLoaded = firstStatus.promise;
+
 /** The user whose sign-in has ended without a sign-out, until the next sign-in. */
 export const expiredUser = signal<string | null>(null);
 
@@ -90,6 +94,7 @@ async function loadSignInStatus(): Promise<void> {
   if (number < lastApplied) return;
   lastApplied = number;
   applyStatus(status);
+  firstStatus.resolve();
 }
 
 /**

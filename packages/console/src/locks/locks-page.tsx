@@ -54,7 +54,7 @@ export function LocksPage() {
         </span>
         <span class="spacer" />
         {selected !== "/" && (
-          <button type="button" onClick={() => setLimited(!isLimited)}>
+          <button type="button" data-repeatable onClick={() => setLimited(!isLimited)}>
             {isLimited ? "Show the whole tree" : "Only below the selected node"}
           </button>
         )}

@@ -191,6 +191,7 @@ function AclForm({ entries, onChange }: AclFormProps) {
       <button
         type="button"
         class="subtle"
+        data-repeatable
         onClick={() => onChange([...entries, { scheme: "digest", id: "", secret: "", perms: "r" }])}
       >
         <Plus size={14} /> Add entry

@@ -1,7 +1,9 @@
 import { isMarker } from "@vivarium/core/protocol";
+import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import { formatCount, formatRelativeTime, formatSize } from "../components/format.ts";
+import { formatCount, formatSize } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
+import { Time } from "../components/time.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { type Child, childOf, listNames, listPages, type Stat } from "../gateway/nodes.ts";
 import { linkToNode } from "../router.ts";
@@ -12,11 +14,11 @@ const MAX_ROWS = 25;
 const POLL_INTERVAL_MS = 3000;
 const NAMES_POLL_INTERVAL_MS = 15_000;
 
-const ago = (ms: number): string => (ms === 0 ? "–" : formatRelativeTime(ms, Date.now()));
+const ago = (ms: number) => <Time ms={ms || null} />;
 const columns: readonly {
   title: string;
   field: Exclude<keyof Stat, "ephemeralOwner">;
-  text: (value: number) => string;
+  text: (value: number) => ComponentChildren;
 }[] = [
   { title: "Size", field: "dataLength", text: formatSize },
   { title: "Created", field: "ctime", text: ago },

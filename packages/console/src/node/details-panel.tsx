@@ -1,13 +1,12 @@
 import { SessionLink, WithAddresses } from "../clients/session-link.tsx";
-import { formatDateTime, formatRelativeTime } from "../components/format.ts";
+import { Time } from "../components/time.tsx";
 import type { Stat } from "../gateway/nodes.ts";
 
 const hex = (zxid: number): string => `0x${zxid.toString(16)}`;
 
 /** Shows the Stat of a znode. */
 export function DetailsPanel({ stat }: { readonly stat: Stat }) {
-  const nowMs = Date.now();
-  const time = (ms: number) => (ms === 0 ? "–" : <RelativeTime ms={ms} nowMs={nowMs} />);
+  const time = (ms: number) => <Time ms={ms || null} />;
   const rows = [
     ["Created", time(stat.ctime), hex(stat.czxid)],
     ["Modified", time(stat.mtime), hex(stat.mzxid)],
@@ -48,13 +47,5 @@ function Owner({ session }: { readonly session: string }) {
     <WithAddresses sessions={[session]}>
       <SessionLink session={session} showsBoth />
     </WithAddresses>
-  );
-}
-
-function RelativeTime({ ms, nowMs }: { readonly ms: number; readonly nowMs: number }) {
-  return (
-    <time dateTime={new Date(ms).toISOString()} title={formatDateTime(ms)}>
-      {formatRelativeTime(ms, nowMs)}
-    </time>
   );
 }

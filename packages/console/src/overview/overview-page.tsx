@@ -8,7 +8,7 @@ import { usePolled } from "../components/use-polled.ts";
 import { getJson } from "../gateway/nodes.ts";
 import { BasePathField, FailedSearch, IncompleteSearch } from "../recipes/base-path.tsx";
 import { ForgetButton } from "../recipes/forget-button.tsx";
-import { type Service, withKnownServices, withoutForgotten } from "../recipes/known-services.ts";
+import { type Service, searchWithKnownServices, withoutForgotten } from "../recipes/known-services.ts";
 import { linkTo, linkToNode } from "../router.ts";
 import { FirstSteps } from "./first-steps.tsx";
 import { foldLocks } from "./lock-rows.ts";
@@ -29,7 +29,7 @@ const MAX_SHOWN = 8;
 const SOUGHT = "services, queues, leaders, groups, held locks or cluster jobs";
 
 async function search(path: string, signal: AbortSignal): Promise<Found & { readonly isEmpty: boolean }> {
-  const found = await withKnownServices(await getJson("overview", { path, signal }), path, signal);
+  const found = await searchWithKnownServices(path, signal);
   const mayBeEmpty = path === "/" && found.isComplete && found.services.length === 0;
   const root = mayBeEmpty ? await getJson("children", { path, query: { limit: 2 }, signal }) : undefined;
   return { ...found, isEmpty: root?.children.every(({ name }) => name === "zookeeper") ?? false };

@@ -53,7 +53,7 @@ export function NodeTable<Row extends NodeSummary>({ rows, total, columns, onSho
         <p class="more muted">
           and {moreCount?.toLocaleString("en") ?? "possibly"} more{" "}
           {onShowMore !== undefined && (
-            <button type="button" class="link" onClick={onShowMore}>
+            <button type="button" class="link" data-repeatable onClick={onShowMore}>
               Show more
             </button>
           )}

@@ -2,18 +2,18 @@ import { parentOf } from "@vivarium/core/protocol";
 import { formatCount } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
-import { getJson, nameOf } from "../gateway/nodes.ts";
+import { nameOf } from "../gateway/nodes.ts";
 import { linkToNode } from "../router.ts";
 import { BasePathField, FailedSearch, IncompleteSearch } from "./base-path.tsx";
 import { ForgetButton } from "./forget-button.tsx";
-import { withKnownServices, withoutForgotten } from "./known-services.ts";
+import { searchWithKnownServices, withoutForgotten } from "./known-services.ts";
 
 const POLL_INTERVAL_MS = 3000;
 
 /** Lists the services that are registered below a base path. */
 export function ServicesPage({ base }: { readonly base: string }) {
-  const { value, problem, isLoading } = usePolled(base, POLL_INTERVAL_MS, async (signal) =>
-    withKnownServices(await getJson("services", { path: base, signal }), base, signal),
+  const { value, problem, isLoading } = usePolled(base, POLL_INTERVAL_MS, (signal) =>
+    searchWithKnownServices(base, signal),
   );
   const services = value && withoutForgotten(value.services);
   return (

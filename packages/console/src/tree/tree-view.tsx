@@ -84,6 +84,8 @@ function TreeRow({ index, current }: { index: number; version: number; current: 
         tabIndex={-1}
         aria-label={isOpen ? "Collapse" : "Expand"}
         class={["expander", isLeaf && "none", isOpen && "open"].filter(Boolean).join(" ")}
+        data-repeatable
+        onDblClick={(event) => event.stopPropagation()}
         onClick={(event) => {
           event.stopPropagation();
           toggle(row);

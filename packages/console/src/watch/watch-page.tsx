@@ -56,7 +56,11 @@ function Watch({ path }: { readonly path: string }) {
           below <code>{path}</code>
         </span>
         <span class="spacer" />
-        <button type="button" onClick={() => setPaused(paused === undefined ? subscription.log : undefined)}>
+        <button
+          type="button"
+          data-repeatable
+          onClick={() => setPaused(paused === undefined ? subscription.log : undefined)}
+        >
           {paused === undefined ? "Pause" : "Resume"}
         </button>
       </div>
