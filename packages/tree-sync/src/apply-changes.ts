@@ -1,7 +1,7 @@
 import { type BatchLimits, batches, toError } from "@vivarium/core/base";
 import { type ACL, OPEN_ACL_UNSAFE, Perms, parentOf } from "@vivarium/core/protocol";
 import { byPath, type Change, type NodeChange, resumes } from "./changes.ts";
-import { type Entry, grants, sameAcl } from "./entry.ts";
+import { type Entry, grants, isOpenAcl, sameAcl } from "./entry.ts";
 import { raiseSequence } from "./sequences.ts";
 import { asTemporary, isTemporary } from "./temporary-acl.ts";
 import { type NodeStat, type TreeStore, TreeSyncError, type Write } from "./tree-store.ts";
@@ -126,8 +126,8 @@ async function applyBatch(store: TreeStore, batch: readonly NodeChange[], advanc
 }
 
 /**
- * Creates a node. A create also carries the ACL, so the largest data fits only into a separate write. If that write is
- * refused too, the node is deleted again.
+ * Creates a node. A create also carries the ACL, so the largest data fits only into a separate write. Until then the node
+ * has a temporary ACL, by which a later run recognizes it. If that write is refused too, the node is deleted again.
  */
 async function create(store: TreeStore, path: string, entry: Entry): Promise<void> {
   const { data, acl = OPEN_ACL_UNSAFE } = entry;
@@ -136,17 +136,18 @@ async function create(store: TreeStore, path: string, entry: Entry): Promise<voi
   } catch (error) {
     if (data === null || store.refusalOf(error) !== "BADARGUMENTS") throw error;
   }
-  const isWritable = grants(acl, Perms.WRITE);
-  const firstAcl = isWritable ? acl : asTemporary(withGrant(acl, Perms.WRITE | Perms.ADMIN, await store.caller?.()));
-  await store.commit([{ op: "create", path, entry: { ...entry, data: null, acl: firstAcl } }]);
+  const writable = isOpenAcl(acl) ? acl : withGrant(acl, Perms.WRITE | Perms.ADMIN, await store.caller?.());
+  await store.commit([{ op: "create", path, entry: { ...entry, data: null, acl: asTemporary(writable) } }]);
   try {
     await store.commit([{ op: "set", path, data, version: 0 }]);
   } catch (error) {
-    if (store.refusalOf(error) !== undefined) await store.commit([{ op: "delete", path, version: 0 }]);
+    // A failed delete must not hide why the data was refused.
+    if (store.refusalOf(error) !== undefined)
+      await store.commit([{ op: "delete", path, version: 0 }]).catch(() => undefined);
     throw error;
   }
   // An ACL that was already temporary is replaced in the last phase.
-  if (!isWritable && !isTemporary(acl)) await store.setAcl(path, acl, 0);
+  if (!isTemporary(acl)) await store.setAcl(path, acl, 0);
 }
 
 /**

@@ -1,9 +1,9 @@
-import { isSpecialPath, Perms, parentOf } from "@vivarium/core/protocol";
+import { isSpecialPath, OPEN_ACL_UNSAFE, Perms, parentOf } from "@vivarium/core/protocol";
 import { absolutePath, type Entry, grants, hasMaskedHash, sameAcl, sameData, withParents } from "./entry.ts";
 import type { LiveEntry, LiveTree } from "./live-tree.ts";
 import { preserveRoot, type RootOptions } from "./preserve-root.ts";
 import { impliedSequence, nextSequenceOf } from "./sequences.ts";
-import { isTemporary } from "./temporary-acl.ts";
+import { asTemporary, isTemporary } from "./temporary-acl.ts";
 import { TreeSyncError } from "./tree-store.ts";
 
 /** One step of a plan that makes a subtree match another. The path is absolute. */
@@ -22,10 +22,14 @@ export interface Source {
   readonly ancestors?: ReadonlyMap<string, Entry>;
 }
 
-/** Whether a change replaces the temporary ACL that an interrupted run left. */
-export const resumes = (change: Change): boolean => change.what === "acl" && isTemporary(change.before.acl);
+/** Whether a change finishes an interrupted run: it replaces a temporary ACL, or writes the first data of a large node. */
+export function resumes(change: Change): boolean {
+  if (change.what !== "acl" && change.what !== "set") return false;
+  const { acl, data, stat } = change.before;
+  return isTemporary(acl) && (change.what === "acl" || (data === null && stat.version === 0 && stat.aversion === 0));
+}
 
-/** Whether a change replaces existing content. Creating a node, raising a counter or replacing a temporary ACL does not. */
+/** Whether a change replaces existing content. Creating a node, raising a counter or finishing an interrupted run does not. */
 export const overwrites = (change: Change): boolean =>
   change.what !== "create" && change.what !== "sequence" && !resumes(change);
 
@@ -86,6 +90,9 @@ function rejectIfMayBeTemporary(path: string, { acl, sequence }: Entry): void {
 
 function updatesOf(path: string, before: LiveEntry, after: Entry): Change[] {
   if (after.acl === undefined && isTemporary(before.acl)) {
+    // A large node whose source names no ACL is created with this one.
+    if (sameAcl(before.acl, asTemporary(OPEN_ACL_UNSAFE)))
+      return updatesOf(path, before, { ...after, acl: OPEN_ACL_UNSAFE });
     throw new TreeSyncError(
       `Nothing was changed: ${path} has a temporary ACL from an unfinished copy, and the source has no ACL to replace it. Run that copy again, or set the ACL.`,
     );

@@ -1,6 +1,14 @@
 /** A real server for the copier's tests, and a store that lets a test act at each request. */
 import { after, before } from "node:test";
-import { type ACL, digestACL, NoAuthError, NoNodeError, RequestError, type ZooKeeper } from "@vivarium/client";
+import {
+  type ACL,
+  BadArgumentsError,
+  digestACL,
+  NoAuthError,
+  NoNodeError,
+  RequestError,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { TestServer } from "@vivarium/testkit";
 import { type ApplyOptions, applyChanges } from "../apply-changes.ts";
 import { checkChanges, planChanges, type Source } from "../changes.ts";
@@ -116,6 +124,7 @@ function storeOf(zk: ZooKeeper, identity: Identity, intercept: Interceptor): Tre
     refusalOf(error) {
       if (error instanceof NoAuthError) return "NOAUTH";
       if (error instanceof NoNodeError) return "NONODE";
+      if (error instanceof BadArgumentsError) return "BADARGUMENTS";
       return error instanceof RequestError ? "other" : undefined;
     },
     describe: ({ name, message }) => (name === "UsageError" || name === "Error" ? message : name),
