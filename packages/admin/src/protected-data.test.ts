@@ -61,6 +61,16 @@ test("history needs neither the superuser nor the snapshot command, and follows 
   }
 });
 
+test("the history of a delete shows password hashes only to a caller that had ADMIN", async (t) => {
+  const { alice, run } = await start(t);
+  await alice.create("/shared", null, { acl: [...ONLY_ALICE, acl("world", "anyone", "r")] });
+  await alice.delete("/shared");
+  const lastAcl = async (caller?: string) =>
+    JSON.parse((await run("history?path=/shared", caller)).text).changes.at(-1).acl;
+  assert.equal((await lastAcl(ALICE))[0], `digest:${digestId("alice", "secret")}:cdrwa`);
+  for (const caller of STRANGERS) assert.deepEqual(await lastAcl(caller), ["digest:alice:x:cdrwa", "world:anyone:r"]);
+});
+
 const testdata = (name: string) => join(import.meta.dirname, `../../server/src/tls/testdata/${name}`);
 const TLS = {
   secureClientPort: "0",

@@ -131,6 +131,23 @@ export const importSteps = {
     await checkLargestNodes(page, gateway, await connectClient());
   },
 
+  async "round trip: a second import finishes a large node"({ page, gateway, connectClient }) {
+    const zk = await connectClient();
+    const name = '/half 世界 %2F#"';
+    const data = "x".repeat(0xfffff - 20 - Buffer.byteLength(name));
+    await open(page, gateway, "/nodes/");
+    await chooseImport(page, fileOf("half.json", { "/": { data, acl: ["world:anyone:r"], exportedFrom: name } }));
+    const loseSet = (route) => (route.request().postData().includes('"op":"set"') ? route.abort() : route.fallback());
+    await page.route("**/v1/multi", loseSet);
+    await button(dialog(page), "Import").click();
+    await dialog(page).getByRole("alert").getByText(name).waitFor();
+    await page.unroute("**/v1/multi", loseSet);
+    await page.getByText("0 new nodes, 0 with different data").waitFor();
+    await confirm(page, "Import");
+    assert.deepEqual([(await zk.getData(name)).stat.dataLength, (await zk.getACL(name)).acl], [data.length, READ_ONLY]);
+    await zk.delete(name);
+  },
+
   async "round trip: the largest nodes pass the gateway in a server"({ page, server, after }) {
     if (server.name === "apache") return;
     const port = await freePort();
