@@ -1,12 +1,11 @@
 import { useEffect, useRef } from "preact/hooks";
 import type UPlot from "uplot";
-import { formatTime } from "../components/format.ts";
 import { isDark } from "../components/theme.ts";
 import type { Series } from "./history.ts";
 
 const HEIGHT_PX = 130;
-/** The least distance between labels of the time axis. The longest are like "23:59:59 GMT+10:30". */
-const TIME_LABEL_PX = 130;
+/** The labels of the time axis name no zone, because the edge of a chart would cut "GMT+2" to "GMT". */
+const AXIS_TIME = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 /** The minimum span of the time axis, so that the first samples appear at the right edge. */
 const MIN_SPAN_S = 60;
 /** The distances between grid lines. uPlot's default has 2.5 too, which the label of a count would round to 3. */
@@ -102,7 +101,7 @@ function optionsFor(box: HTMLElement, text: (value: number) => string): UPlot.Op
       y: { range: (_, __, max) => [0, Math.max(2, max * 1.1)] },
     },
     axes: [
-      { ...axis, size: 24, space: TIME_LABEL_PX, values: (_, seconds) => seconds.map((at) => formatTime(at * 1000)) },
+      { ...axis, size: 24, space: 90, values: (_, seconds) => seconds.map((at) => AXIS_TIME.format(at * 1000)) },
       { ...axis, size: 56, incrs: GRID_STEPS, values: (_, values) => values.map(text) },
     ],
     series: [
