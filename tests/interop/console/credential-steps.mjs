@@ -2,7 +2,9 @@
 
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
+import { freePort } from "@vivarium/test-support/processes";
 import { put } from "../lib/src/gateway.ts";
+import { startVivarium } from "../lib/src/vivarium.ts";
 import {
   assertAccessible,
   basicAuth,
@@ -99,8 +101,10 @@ export const credentialSteps = {
     await signIn(page, { ...ANNA, Password: "guess" });
     await page.getByText("Your unsaved changes return").waitFor();
     await assertNowhere(page, /my draft|gold/);
-    await expire();
-    await signIn(page, ANNA);
+    // A sign-out would discard the drafts.
+    await button(page, "Sign in again").click();
+    for (const [label, text] of Object.entries(ANNA)) await page.getByLabel(label).fill(text);
+    await confirm(page, "Sign in");
     await page.getByText("my draft").waitFor();
     assert.equal(await region(page, "Permissions").getByLabel("delete").isChecked(), false);
     await expire();
@@ -108,6 +112,71 @@ export const credentialSteps = {
     await signIn(page, { User: "bob", Password: "pass" });
     await page.getByText("gold").waitFor();
     await assertNowhere(page, /my draft/);
+  },
+
+  async "identity: every kind of draft outlasts a restart of the server that embeds the gateway"(context) {
+    const { page, after, axe } = context;
+    if (context.server.name === "apache") return;
+    const port = await freePort();
+    const gateway = { base: `http://127.0.0.1:${port}` };
+    const config = { "gateway.port": port, "gateway.console": "write" };
+    let server = await startVivarium({ config });
+    after(() => server.stop());
+    await putPrivate(gateway, "/embedded", "anna");
+    await open(page, gateway, "/nodes/embedded");
+    await signIn(page, ANNA);
+    await edit(page);
+    await type(page, "my data");
+    await edit(page, "Permissions");
+    await region(page, "Permissions").getByLabel("delete").uncheck();
+    await button(page, "New child").click();
+    const dialog = page.getByRole("dialog");
+    await dialog.getByRole("textbox", { name: "Name" }).fill("my-name");
+    await dialog.getByRole("textbox", { name: "Data" }).fill("my child");
+    await dialog.getByLabel("Only you").check();
+
+    await server.stop();
+    server = await startVivarium({ config, dataDir: server.dataDir, port: server.port });
+    await denial(page).waitFor();
+    await page.getByText("Your unsaved changes return").waitFor();
+    await assertNowhere(page, /my data|my-name|my child|gold/);
+    await assertAccessible(page, axe, "withheld drafts");
+    await signIn(page, ANNA);
+    await button(region(page, "Data"), "Save").click();
+    await button(region(page, "Data"), "Edit").waitFor();
+    await button(region(page, "Permissions"), "Save").click();
+    await page.getByText("Permissions saved.").waitFor();
+    await button(page, "Continue").click();
+    assert.ok(await dialog.getByLabel("Only you").isChecked());
+    await confirm(page, "Create");
+    await region(page, "Data").getByText("my child").waitFor();
+    const headers = basicAuth("anna");
+    assert.equal(await (await sendToGateway(gateway, "GET", "/nodes/embedded", { headers })).text(), "my data");
+    assert.equal((await aclOf(gateway, "/embedded", headers))[0].perms, "rwca");
+  },
+
+  async "identity: a draft outlasts a first sign-in, and a new node is withheld from a visitor"({ page, gateway }) {
+    await put(gateway, "/visited", "old");
+    await open(page, gateway, "/nodes/visited");
+    await edit(page);
+    await type(page, "before");
+    await signIn(page, ANNA);
+    await button(region(page, "Data"), "Save").click();
+    await button(region(page, "Data"), "Edit").waitFor();
+    await region(page, "Data").getByText("before").waitFor();
+    await button(page, "New child").click();
+    const name = page.getByRole("dialog").getByRole("textbox", { name: "Name" });
+    await name.fill("my-name");
+    await page.context().clearCookies();
+    await page.getByText("Your unsaved changes return").waitFor();
+    await region(page, "Data").waitFor();
+    await assertNowhere(page, /my-name|Continue|New child/);
+    await signIn(page, ANNA);
+    await button(page, "Continue").click();
+    assert.equal(await name.inputValue(), "my-name");
+    await confirm(page, "Cancel");
+    await button(page, "New child").click();
+    assert.equal(await name.inputValue(), "");
   },
 
   async "permissions: a digest password is hashed in the page, and a hash can be pasted"({ page, gateway, axe }) {

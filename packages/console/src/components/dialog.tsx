@@ -13,6 +13,8 @@ export function openDialog(dialog: VNode): void {
   currentDialog.value = dialog;
 }
 
+export const isDialogOpen = (): boolean => currentDialog.value !== null;
+
 /** Starts a long operation at once, in a dialog that shows its progress and can stop it. */
 export function runInDialog(title: string, run: (task: Task) => Promise<void>): void {
   openDialog(<Dialog title={title} isStoppable startsAtOnce onSubmit={run} />);

@@ -129,6 +129,13 @@ export async function signIn(credentials: { user: string; password: string } | {
   await loadSignInStatus();
 }
 
+/** Ends the sign-in as an expiry does, so that the user can correct the password and keep the drafts. */
+export async function expireSignIn(): Promise<void> {
+  await request("DELETE", "/v1/sign-in");
+  otherTabs?.postMessage("expiry");
+  await loadSignInStatus();
+}
+
 export async function signOut(): Promise<void> {
   await request("DELETE", "/v1/sign-in");
   applySignOut();

@@ -2,7 +2,7 @@
 
 import { parentOf } from "@vivarium/core/protocol";
 import { HIDDEN_LIFETIMES } from "@vivarium/tree-sync";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { Dialog } from "../components/dialog.tsx";
 import { formatCount } from "../components/format.ts";
 import { notify } from "../components/notices.tsx";
@@ -10,7 +10,8 @@ import type { Task } from "../components/task.ts";
 import { childOf, createNode, readWithLifetime } from "../gateway/nodes.ts";
 import { checkNoItemIsRunning, QueueSiblingsField, useQueueSiblings } from "../recipes/queue-siblings.tsx";
 import { goToNode } from "../router.ts";
-import { NewAclField, OWN_ACL, useNewAcl } from "./new-acl.tsx";
+import { DraftSlot, type Seen } from "./drafts.ts";
+import { type AclChoiceName, NewAclField, OWN_ACL, useNewAcl } from "./new-acl.tsx";
 import { copySubtrees, deleteSubtrees, MAX_PREVIEW_NAMES, type SubtreeSummary, summarizeSubtree } from "./subtree.ts";
 
 const KINDS = {
@@ -19,13 +20,32 @@ const KINDS = {
   ttl: "deleted if it has no children and is not modified within the TTL",
 } as const;
 
+interface NewNode {
+  readonly name: string;
+  readonly data: string;
+  readonly kind: keyof typeof KINDS;
+  readonly ttlMinutes: number;
+  readonly isSequential: boolean;
+  readonly acl?: AclChoiceName;
+}
+
+const EMPTY_NODE: NewNode = { name: "", data: "", kind: "persistent", ttlMinutes: 60, isSequential: false };
+
+/** Creates a znode. Its fields are a draft of `parent`, because the dialog is closed when a sign-in expires. */
 export function CreateDialog({ parent }: { readonly parent: string }) {
-  const [name, setName] = useState("");
-  const [kind, setKind] = useState<keyof typeof KINDS>("persistent");
-  const [ttlMinutes, setTtlMinutes] = useState(60);
-  const [isSequential, setSequential] = useState(false);
-  const [data, setData] = useState("");
-  const newAcl = useNewAcl(childOf(parent, name));
+  const slot = new DraftSlot<NewNode, Seen<NewNode>>("child", parent);
+  const { name, data, kind, ttlMinutes, isSequential, acl } = slot.current?.value ?? EMPTY_NODE;
+  const change = (fields: Partial<NewNode>) => {
+    if (slot.current === undefined) slot.start({ value: EMPTY_NODE });
+    slot.update({ value: { ...(slot.current?.value ?? EMPTY_NODE), ...fields } });
+  };
+  // Closing the dialog discards the draft, unless it is withheld.
+  useLayoutEffect(() => () => slot.current && slot.discard(), []);
+  const newAcl = useNewAcl(childOf(parent, name), acl);
+  const chooseAcl = (choice: AclChoiceName) => {
+    newAcl.choose(choice);
+    change({ acl: choice });
+  };
   const { ancestor, chosen } = newAcl;
   const submit = async () => {
     if (ancestor === undefined || chosen === undefined) return;
@@ -37,6 +57,7 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
       acl: chosen.acl,
       missingParents: ancestor.missingParents,
     });
+    slot.discard();
     goToNode(path);
   };
   return (
@@ -50,15 +71,15 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
         Name
         <span class="with-prefix">
           <code>{parent === "/" ? "/" : `${parent}/`}</code>
-          <input value={name} onInput={({ currentTarget }) => setName(currentTarget.value)} />
+          <input value={name} onInput={({ currentTarget }) => change({ name: currentTarget.value })} />
         </span>
         <small>Missing parent nodes are created with the same permissions.</small>
       </label>
       <label class="field">
         Data
-        <textarea rows={5} value={data} onInput={({ currentTarget }) => setData(currentTarget.value)} />
+        <textarea rows={5} value={data} onInput={({ currentTarget }) => change({ data: currentTarget.value })} />
       </label>
-      <NewAclField legend="Permissions" {...newAcl} />
+      <NewAclField legend="Permissions" {...newAcl} choose={chooseAcl} />
       <fieldset>
         <legend>Type</legend>
         {Object.entries(KINDS).map(([kindName, meaning]) => (
@@ -67,7 +88,7 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
               type="radio"
               name="kind"
               checked={kind === kindName}
-              onChange={() => setKind(kindName as typeof kind)}
+              onChange={() => change({ kind: kindName as typeof kind })}
             />{" "}
             {kindName === "ttl" ? "Time to live" : kindName} <small>{meaning}</small>
           </label>
@@ -79,13 +100,14 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
               type="number"
               min={1}
               value={ttlMinutes}
-              onInput={({ currentTarget }) => setTtlMinutes(currentTarget.valueAsNumber)}
+              onInput={({ currentTarget }) => change({ ttlMinutes: currentTarget.valueAsNumber })}
             />
           </label>
         )}
         {kind !== "container" && (
           <label>
-            <input type="checkbox" checked={isSequential} onChange={() => setSequential(!isSequential)} /> Sequential
+            <input type="checkbox" checked={isSequential} onChange={() => change({ isSequential: !isSequential })} />{" "}
+            Sequential
           </label>
         )}
       </fieldset>

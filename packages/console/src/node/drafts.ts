@@ -26,7 +26,7 @@ export interface Draft<Value, Base extends Seen<Value>> {
   readonly isWithheld?: boolean;
 }
 
-const KINDS = ["data", "acl"] as const;
+const KINDS = ["data", "acl", "child"] as const;
 type Kind = (typeof KINDS)[number];
 type AnyDraft = Draft<unknown, Seen<unknown>>;
 

@@ -36,8 +36,10 @@ async function findAncestor(parent: string, signal: AbortSignal): Promise<Ancest
   }
 }
 
+export type AclChoiceName = "parent" | "own" | "open";
+
 interface Choice {
-  readonly name: "parent" | "own" | "open";
+  readonly name: AclChoiceName;
   readonly label: string;
   readonly acl: readonly AclEntry[];
 }
@@ -64,16 +66,16 @@ export interface NewAcl {
   readonly choices: readonly Choice[];
   /** Undefined until the ancestor is known. If only the open ACL is left, the user must select it. */
   readonly chosen: Choice | undefined;
-  readonly choose: (name: Choice["name"]) => void;
+  readonly choose: (name: AclChoiceName) => void;
 }
 
 /** Holds the choice of an ACL for a new znode at `path`, and for its missing parents. */
-export function useNewAcl(path: string): NewAcl {
+export function useNewAcl(path: string, initial?: AclChoiceName): NewAcl {
   const { user, certificate } = signInStatus.value;
   // An invalid path is reported when the user submits it.
   const parent = pathProblem(`${path}0`) === undefined ? parentOf(path) : "/";
   const polled = usePolled(`${user} ${parent}`, POLL_INTERVAL_MS, (signal) => findAncestor(parent, signal));
-  const [chosenName, choose] = useState<Choice["name"]>();
+  const [chosenName, choose] = useState(initial);
   const { value: ancestor, problem } = polled.isLoading ? { value: undefined, problem: undefined } : polled;
   const choices = ancestor === undefined ? [] : choicesFor(ancestor, user ?? certificate);
   const chosen = choices.find(({ name }) => name === chosenName) ?? choices.find(({ name }) => name !== "open");
@@ -85,7 +87,7 @@ export function NewAclField({ legend, ancestor, problem, choices, chosen, choose
     if (problem === undefined) return <Loading>Reading the permissions of the parent…</Loading>;
     return <p class="problem">Cannot read the permissions of the parent: {problem}</p>;
   }
-  const isOffered = (wanted: Choice["name"]) => choices.some(({ name }) => name === wanted);
+  const isOffered = (wanted: AclChoiceName) => choices.some(({ name }) => name === wanted);
   const world = chosen?.acl.filter(({ scheme }) => scheme === "world") ?? [];
   return (
     <fieldset>

@@ -1,13 +1,15 @@
 import { parentOf } from "@vivarium/core/protocol";
 import { Copy, Download, History as HistoryIcon, Plus, RefreshCw, Trash2, Upload } from "lucide-preact";
 import { useLayoutEffect, useState } from "preact/hooks";
-import { openDialog } from "../components/dialog.tsx";
+import { isDialogOpen, openDialog } from "../components/dialog.tsx";
 import { Loading } from "../components/loading.tsx";
+import { attempt } from "../components/notices.tsx";
 import { hasErrorCode } from "../gateway/request.ts";
-import { signInStatus, userGeneration } from "../gateway/sign-in.ts";
+import { expireSignIn, signInStatus, userGeneration } from "../gateway/sign-in.ts";
 import { useNavigationGuard } from "../navigation-guard.ts";
 import { RecipePanel } from "../recipes/recipe-panel.tsx";
 import { linkToNode } from "../router.ts";
+import { SignInDialog } from "../sign-in-dialog.tsx";
 import { AclPanel } from "./acl-panel.tsx";
 import { CopyDialog, CreateDialog, DeleteDialog } from "./change-dialogs.tsx";
 import { ChildrenPanel } from "./children-panel.tsx";
@@ -34,6 +36,9 @@ export function NodePage({ path }: { readonly path: string }) {
   const isMissing = hasErrorCode(error, "NONODE");
   const mayRelease = node !== undefined || (isMissing && signInStatus.value.user !== null);
   useLayoutEffect(() => void (mayRelease && new DraftSlot("data", path).release()), [mayRelease]);
+  // A new child can be more secret than its parent, so a visitor who is not signed in never sees it.
+  const mayReleaseChild = mayRelease && signInStatus.value.user !== null;
+  useLayoutEffect(() => void (mayReleaseChild && new DraftSlot("child", path).release()), [mayReleaseChild]);
   const dataNode =
     error === undefined ? lastRead : hasDraft("data", path) ? (lastRead ?? nodeOfDraft(path)) : undefined;
   // A user with only the admin permission can repair the ACL.
@@ -59,11 +64,7 @@ export function NodePage({ path }: { readonly path: string }) {
       </div>
       {lastRead === undefined && error === undefined && <Loading>Loading the node…</Loading>}
       {error !== undefined && <NodeError path={path} error={error} />}
-      {hasWithheldDraft(path) && (
-        <p class="conflict" role="status">
-          Your unsaved changes return when you sign in again with the same user name and password, or a new token.
-        </p>
-      )}
+      <DraftNotes path={path} />
       {node !== undefined && <RecipePanel path={path} />}
       <div class="panels">
         <div class="side">
@@ -81,6 +82,36 @@ export function NodePage({ path }: { readonly path: string }) {
         </div>
       </div>
     </main>
+  );
+}
+
+/** Leads back to the drafts that are not on screen since a sign-in expired. */
+function DraftNotes({ path }: { readonly path: string }) {
+  const signInAgain = async () => {
+    if (signInStatus.peek().user !== null) await expireSignIn();
+    openDialog(<SignInDialog />);
+  };
+  return (
+    <>
+      {hasWithheldDraft(path) && (
+        <p class="conflict" role="status">
+          <span>
+            Your unsaved changes return when you sign in again with the same user name and password, or a new token.
+          </span>
+          <button type="button" onClick={() => void attempt(signInAgain)}>
+            Sign in again
+          </button>
+        </p>
+      )}
+      {hasDraft("child", path) && !isDialogOpen() && (
+        <p class="conflict" role="status">
+          <span>Your new node has not been created yet.</span>
+          <button type="button" onClick={() => openDialog(<CreateDialog parent={path} />)}>
+            Continue
+          </button>
+        </p>
+      )}
+    </>
   );
 }
 
@@ -126,6 +157,7 @@ function Actions({ path, exists, onReload }: ActionsProps) {
   const availableActions = actions.filter(
     ({ name, changes }) =>
       (isWritable || !changes) &&
+      !(name === "New child" && new DraftSlot("child", path).withheld !== undefined) &&
       (exists || name === "Reload" || name === "Import") &&
       !(path === "/" && (name === "Delete" || name === "Copy or move")),
   );
