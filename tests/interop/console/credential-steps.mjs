@@ -50,13 +50,13 @@ async function assertNowhere(page, pattern) {
 
 export const credentialSteps = {
   async "identity: nothing that a user has read stays after a sign-out or the end of a sign-in"({ page, gateway }) {
-    for (const path of ["/vault", "/vault/hidden-name"]) await putPrivate(gateway, path, "anna");
+    for (const path of ["/attic", "/attic/hidden-name"]) await putPrivate(gateway, path, "anna");
     const endings = [() => page.getByTitle("Sign out").click(), () => page.context().clearCookies()];
     for (const end of endings) {
-      await open(page, gateway, "/nodes/vault/hidden-name");
+      await open(page, gateway, "/nodes/attic/hidden-name");
       await signIn(page, ANNA);
       await region(page, "Data").getByRole("combobox").selectOption("hex");
-      await row(page, "vault").click();
+      await row(page, "attic").click();
       await row(page, "hidden-name").click({ modifiers: ["Control"] });
       await page.getByText("1 node selected").waitFor();
       // The gateway answers this listing for anna, and the answer arrives after her sign-in has ended.
@@ -67,9 +67,9 @@ export const credentialSteps = {
         await released.promise;
         await route.fulfill({ response });
       };
-      await button(row(page, "vault"), "Collapse").click();
-      await page.route(/children\/vault\?limit=10000$/, delay, { times: 1 });
-      await button(row(page, "vault"), "Expand").click();
+      await button(row(page, "attic"), "Collapse").click();
+      await page.route(/children\/attic\?limit=10000$/, delay, { times: 1 });
+      await button(row(page, "attic"), "Expand").click();
       await answered.promise;
       await end();
       await button(page, "Sign in").waitFor();
@@ -180,11 +180,11 @@ export const credentialSteps = {
   },
 
   async "permissions: a digest password is hashed in the page, and a hash can be pasted"({ page, gateway, axe }) {
-    await put(gateway, "/hashed");
+    await put(gateway, "/salted");
     await page.addInitScript("delete Crypto.prototype.subtle");
     const sent = [];
     page.on("request", (request) => sent.push(request.url() + request.postData()));
-    const permissions = await editAcl(page, gateway, "/hashed");
+    const permissions = await editAcl(page, gateway, "/salted");
     const add = () => button(permissions, "Add entry").click();
     const id = permissions.getByLabel("Id", { exact: true }).last();
     await add();
@@ -204,7 +204,7 @@ export const credentialSteps = {
     await assertAccessible(page, axe, "digest entries");
     await button(permissions, "Save").click();
     await button(permissions, "Edit").waitFor();
-    const ids = (await aclOf(gateway, "/hashed")).map((entry) => entry.id);
+    const ids = (await aclOf(gateway, "/salted")).map((entry) => entry.id);
     assert.deepEqual(ids, ["anyone", digestId("anna:s3cret:ü"), pasted, digestId(hashLike)]);
     await assertNowhere(page, /s3cret/);
     assert.doesNotMatch(sent.join(), /s3cret/);
