@@ -162,6 +162,10 @@ export const errorSteps = {
   async "a session that the operator closes looks closed"({ page, gateway, connectClient }) {
     const session = sessionOf(await connectClient());
     await open(page, gateway, `/clients?session=${session}`);
+    await button(page, "Close this session").click();
+    await button(page.getByRole("dialog"), "Close session").click();
+    await page.getByRole("dialog").getByText("Sign in as the superuser").waitFor();
+    await confirm(page, "Cancel");
     await signIn(page, { User: "root", Password: "pass" });
     await button(page, "Close this session").click();
     await page.getByRole("dialog").getByText("It has no ephemeral nodes.").waitFor();

@@ -54,6 +54,12 @@ const cases: readonly [code: string, path: string, detail: string, expected: Reg
     /^The new membership is invalid\. Check the server/,
   ],
   ["NOAUTH", "", "This operation needs credentials.", /^This operation needs credentials\.$/],
+  [
+    "NOAUTH",
+    "",
+    "This operation needs credentials: a token, or a user name and password in ASCII without spaces.",
+    /^Sign in as the superuser, with a token, or a user name/,
+  ],
 ];
 
 for (const [code, path, detail, expected] of cases) {

@@ -98,6 +98,10 @@ const MESSAGES: Readonly<Record<Code, (failure: Failure) => string>> = {
   INVALIDCALLBACK: serverFailure,
 };
 
+/** The gateway's refusal to forward an admin command without usable credentials, and the console's wording of it. */
+const NEEDS_CREDENTIALS = "This operation needs credentials: ";
+const NEEDS_SUPERUSER = "Sign in as the superuser, with ";
+
 const isCode = (text: string): text is Code => Object.hasOwn(MESSAGES, text);
 
 /**
@@ -143,7 +147,7 @@ export function messageOf({ detail, code = "", path }: Problem, status: number):
     return MESSAGES[code]({ node: path ?? "this node", operation: "", reason: undefined });
   if (detail === undefined)
     return `The gateway, or a proxy in front of it, responded with status ${status}. Try again, and check their logs if it fails again.`;
-  return explainText(adviceFor("console", detail, "rest"), path);
+  return explainText(adviceFor("console", detail.replace(NEEDS_CREDENTIALS, NEEDS_SUPERUSER), "rest"), path);
 }
 
 /** Rewrites the client's error messages in the `problems` of a successful response. */
