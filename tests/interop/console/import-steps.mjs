@@ -111,19 +111,19 @@ export const importSteps = {
 
   async "round trip: missing parents get the chosen ACL, and a file's nodes do not"({ page, gateway, connectClient }) {
     const zk = await connectClient();
-    await zk.create("/guarded", null, { acl: NO_ADMIN });
-    await open(page, gateway, "/nodes/guarded/gone");
+    await zk.create("/walled", null, { acl: NO_ADMIN });
+    await open(page, gateway, "/nodes/walled/gone");
     await page.getByText("Node does not exist").waitFor();
     await chooseImport(page, fileOf("old.json", { "/": "root", "/child": null }));
     await page.getByText("does not name its original path").waitFor();
-    assert.equal(await destination(page).inputValue(), "/guarded/gone");
-    await destination(page).fill("/guarded/a/");
-    await page.getByText('The path "/guarded/a/" is invalid').waitFor();
+    assert.equal(await destination(page).inputValue(), "/walled/gone");
+    await destination(page).fill("/walled/a/");
+    await page.getByText('The path "/walled/a/" is invalid').waitFor();
     assert.ok(await button(dialog(page), "Import").isDisabled());
-    await destination(page).fill("/guarded/a/b");
-    await page.getByText("Same as /guarded").waitFor();
+    await destination(page).fill("/walled/a/b");
+    await page.getByText("Same as /walled").waitFor();
     await confirm(page, "Import");
-    const acls = (await contentOf(zk, gateway, "/guarded/a")).map((node) => node.acl);
+    const acls = (await contentOf(zk, gateway, "/walled/a")).map((node) => node.acl);
     assert.deepEqual(acls, [NO_ADMIN, OPEN_ACL_UNSAFE, OPEN_ACL_UNSAFE]);
   },
 
