@@ -67,12 +67,12 @@ export const lockSteps = {
 
   async "an idle lock that was seen in use is no dead service"({ page, gateway, connectClient }) {
     const zk = await connectClient();
-    const discovery = new ServiceDiscovery(zk, "/mixed", { onError: ignore });
+    const discovery = new ServiceDiscovery(zk, "/medley", { onError: ignore });
     await discovery.register({ name: "mail" });
-    await zk.ensurePath("/mixed/lock");
-    const mutex = new Mutex(zk, "/mixed/lock");
+    await zk.ensurePath("/medley/lock");
+    const mutex = new Mutex(zk, "/medley/lock");
     await (await mutex.acquire()).release();
-    await open(page, gateway, "/services/mixed");
+    await open(page, gateway, "/services/medley");
     await page.getByText("2 services").waitFor();
     const lock = await mutex.acquire();
     await page.getByText("1 service", { exact: true }).waitFor();
