@@ -1,5 +1,5 @@
 // `npm run detectors`: measures every failure detector on simulated networks, and generates the tables and plots in
-// docs/operations/failure-detection.md. A fixed seed makes the results the same on every machine.
+// benchmarks/detectors/README.md. A fixed seed makes the results the same on every machine.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
@@ -12,7 +12,7 @@ import { install, root, useSource } from "../setup.ts";
 const { values } = parseArgs({ options: { check: { type: "boolean" }, help: { type: "boolean" } } });
 if (values.help) {
   console.log(
-    "usage: npm run detectors -- [--check]\nUpdates docs/operations/failure-detection.md. With --check, fails if the page is out of date.",
+    "usage: npm run detectors -- [--check]\nUpdates benchmarks/detectors/README.md. With --check, fails if the page is out of date.",
   );
   process.exit(0);
 }
@@ -109,13 +109,14 @@ function plot(name: string, heartbeats: Heartbeat[]) {
   );
 }
 
+const folder = join(root, "benchmarks", "detectors");
 const sections = NETWORKS.map(({ name, about, network }) => {
   const heartbeats = trace(network, TRACE);
-  const picture = `bench/detectors-${name.toLowerCase().replaceAll(" ", "-")}.svg`;
-  if (!values.check) writeFileSync(join(root, "docs", picture), plot(name, heartbeats));
+  const picture = `detectors-${name.toLowerCase().replaceAll(" ", "-")}.svg`;
+  if (!values.check) writeFileSync(join(folder, picture), plot(name, heartbeats));
   const section = `### ${name}\n\n${about}\n\n${table(heartbeats)}\n`;
   console.log(section);
-  return `${section}\n![${name}: mistakes by detection time](../${picture})`;
+  return `${section}\n![${name}: mistakes by detection time](${picture})`;
 });
 
 const pairs = NETWORKS.map(({ name, network }) => {
@@ -132,12 +133,12 @@ const pairTable = [
 ].join("\n");
 console.log(pairTable);
 
-const page = join(root, "docs", "operations", "failure-detection.md");
+const page = join(folder, "README.md");
 const before = readFileSync(page, "utf8");
 const withSections = replaceBetweenMarks(before, sections.join("\n\n"), "detectors");
 const after = replaceBetweenMarks(withSections, pairTable, "connections");
 if (!values.check) writeFileSync(page, after);
 else if (after !== before) {
-  console.error("docs/operations/failure-detection.md is out of date. Run npm run detectors.");
+  console.error("benchmarks/detectors/README.md is out of date. Run npm run detectors.");
   process.exitCode = 1;
 }

@@ -174,7 +174,7 @@ export class Round {
     const before = await mismatches();
     await Promise.all([workload.progress(STEADY_STEPS), action(leader)]);
     const after = await mismatches();
-    // An Apache leader sometimes sends a wrong digest for a correct transaction (docs/operations/digests.md).
+    // An Apache leader sometimes sends a wrong digest for a correct transaction (docs/operations/repair.md#digest-mismatches).
     if (leader.kind === "vivarium" && String(after) !== String(before))
       throw new Error(`the members' counts of digest mismatches rose from ${before} to ${after}`);
     await this.#recordRelations(leader);
@@ -217,7 +217,7 @@ export class Round {
 
   /**
    * An alarm for a wrong digest of an Apache leader closes within a tick. It stays open if the member becomes the leader
-   * or takes part in a snapshot sync before that, and SNAP and TRUNC pass it on (docs/operations/digests.md).
+   * or takes part in a snapshot sync before that, and SNAP and TRUNC pass it on (docs/operations/repair.md#digest-mismatches).
    */
   #mayKeepAlarm(member, leader) {
     const record = readFileSync(join(member.dataDir, "version-2", "digestAlarm"), "utf8");

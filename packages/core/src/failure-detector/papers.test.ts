@@ -1,5 +1,5 @@
 /**
- * Checks each detector against the results in its paper, on similar traces. docs/operations/failure-detection.md lists the papers.
+ * Checks each detector against the results in its paper, on similar traces. benchmarks/detectors/README.md lists the papers.
  * The claims come from quotations and abstracts. Bertier's β and φ are the defaults of other implementations. Chen's mistake
  * rate and the histogram's claim are derived from the detectors' definitions.
  */

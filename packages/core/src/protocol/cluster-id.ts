@@ -1,4 +1,4 @@
-/** The identity of a cluster's history, as members exchange and store it. See docs/operations/cluster-identity.md. */
+/** The identity of a cluster's history, as members exchange and store it. See docs/operations/repair.md#diverged-histories. */
 import { bool, type Codec, type Infer, number, ProtocolError, record, ustring } from "../jute/index.ts";
 import type { Zxid } from "./zxid.ts";
 

@@ -43,7 +43,7 @@ export async function findRestorePoint(
 }
 
 function alarmWarning({ path, manifest }: Backup, backups: readonly Backup[]): string {
-  const warning = `${path} was taken under a digest alarm, so its data may be wrong. See docs/operations/digests.md.`;
+  const warning = `${path} was taken under a digest alarm, so its data may be wrong. See docs/operations/repair.md#digest-mismatches.`;
   const unmarked = backups.find((backup) => backup.manifest.history === manifest.history && !isMarked(backup));
   return unmarked === undefined ? warning : `${warning} --backup ${unmarked.name} selects the newest unmarked backup.`;
 }

@@ -245,7 +245,7 @@ async function startFullBackup(run: Run, before: Predecessor | undefined): Promi
     if (!(error instanceof DamageError)) throw error;
     throw new BackupError(
       `A backup of ${run.origin.name} could not be restored, so it was discarded: ${error.problem}`,
-      "Existing backups are intact. Back up another member, or check this one with `vivarium doctor`. See docs/operations/digests.md.",
+      "Existing backups are intact. Back up another member, or check this one with `vivarium doctor`. See docs/operations/repair.md#digest-mismatches.",
       error,
     );
   });

@@ -149,7 +149,7 @@ export const treeSettings = {
     default: "alarm",
     doc: "Action on a digest mismatch. With alarm, the server opens a digest alarm, preserves its snapshots and logs, and keeps serving. With log, the mismatch is only logged and counted, as in Apache ZooKeeper, and an existing alarm is discarded.",
     whenToChange:
-      "Set it to log for one start to accept the data as it is after an alarm (docs/operations/digests.md).",
+      "Set it to log for one start to accept the data as it is after an alarm (docs/operations/repair.md#digest-mismatches).",
   }),
   closeSessionTxnEnabled: withDefault("closeSessionTxn.enabled", {
     form: "property",

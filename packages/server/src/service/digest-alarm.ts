@@ -22,7 +22,7 @@ const ACCEPT_ADVICE = "To accept this data as it is, set digest.onMismatch=log f
 /** The errors that a server logs because of a digest mismatch. */
 export const DIGEST_ERRORS = {
   mismatch: "digest mismatch: the tree differs from the digest in the log; compare this server with other members",
-  alarm: `a digest alarm is open. This server's tree may be the right one, so first compare the members with vivarium doctor. ${ACCEPT_ADVICE}. See docs/operations/digests.md`,
+  alarm: `a digest alarm is open. This server's tree may be the right one, so first compare the members with vivarium doctor. ${ACCEPT_ADVICE}. See docs/operations/repair.md#digest-mismatches`,
 } as const;
 
 /** Options for {@link DigestAlarm}. */
@@ -39,7 +39,7 @@ export interface DigestAlarmOptions {
 }
 
 /**
- * Records, in memory and on disk, whether this server's tree may be wrong. See docs/operations/digests.md.
+ * Records, in memory and on disk, whether this server's tree may be wrong. See docs/operations/repair.md#digest-mismatches.
  *
  * A match with another server's digest closes the alarm, unless one tree may be a copy of the other. The operator can
  * always close it. Each change reaches the disk before any later purge, truncation or snapshot from a leader.

@@ -1,4 +1,4 @@
-/** Keeps a server that runs alone from forking the history of an ensemble. See docs/operations/cluster-identity.md. */
+/** Keeps a server that runs alone from forking the history of an ensemble. See docs/operations/repair.md#diverged-histories. */
 import { join } from "node:path";
 import { CONFIG_PATH, makeZxid, parseMembership, type VersionedMembership, zxidCounter } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";

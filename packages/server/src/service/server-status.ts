@@ -22,11 +22,11 @@ export interface ServerStatus {
   readonly outOfService?: string | undefined;
   /** Whether `ruok` fails, because this member started without data and a rolling update must wait for its sync. */
   readonly awaitsFirstSync?: boolean;
-  /** The state of the digest alarm; see docs/operations/digests.md. */
+  /** The state of the digest alarm; see docs/operations/repair.md#digest-mismatches. */
   readonly digestAlarm: DigestAlarm["state"];
   /** The state of this ensemble member; undefined on a standalone server. */
   readonly ensemble?: EnsembleStatus;
-  /** The cluster ID (see docs/operations/cluster-identity.md); null until the server has one. */
+  /** The cluster ID (see docs/operations/repair.md#diverged-histories); null until the server has one. */
   readonly clusterId: ClusterId | null;
   /** Which session passwords the server issues and accepts; undefined until the data is loaded. */
   readonly sessionPasswords?: SessionPasswordStatus | undefined;

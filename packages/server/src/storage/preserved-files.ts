@@ -17,7 +17,7 @@ export const PRESERVED_DIRECTORY = "preserved";
 
 const NOTE = `These snapshots and logs existed when a digest alarm opened. The next alarm replaces them.
 To free their space, delete ${PRESERVED_DIRECTORY}/${VERSION_DIRECTORY} in dataDir and dataLogDir. Keep this file while the alarm is open.
-See docs/operations/digests.md.
+See docs/operations/repair.md#digest-mismatches.
 `;
 
 const notePath = ({ dataDir }: DataDirectories): string => join(dataDir, PRESERVED_DIRECTORY, "README");
@@ -62,7 +62,7 @@ async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
       throw new StorageError(
         to,
         "the disk has too little space to preserve this file from before the digest alarm",
-        "Free some space, or resolve the alarm. See docs/operations/digests.md.",
+        "Free some space, or resolve the alarm. See docs/operations/repair.md#digest-mismatches.",
       );
     }
     await withFile(disk.open(unfinished, "create", { like: from }), (copy) => copyDurably(source, copy));

@@ -23,7 +23,7 @@ export async function describePreservedFiles(disk: Disk, directories: readonly s
     const preserved = await measurePreservedFiles(disk, directory);
     if (preserved === null) continue;
     lines.push(
-      `${preserved.directory} holds ${plural(preserved.count, "file")} (${bytesText(preserved.sizeBytes)}) that a digest alarm has preserved. They may be the only good copy, so move them to another disk if you need the space. See docs/operations/digests.md.`,
+      `${preserved.directory} holds ${plural(preserved.count, "file")} (${bytesText(preserved.sizeBytes)}) that a digest alarm has preserved. They may be the only good copy, so move them to another disk if you need the space. See docs/operations/repair.md#digest-mismatches.`,
     );
   }
   return lines;

@@ -148,7 +148,7 @@ export async function storedIntegrityFindings(snapshots: string, lastZxid: Zxid)
 
 const COPIED_TREE = "A tree was copied to or from this server since then, so the alarm does not close by itself.";
 const QUARANTINE_ADVICE =
-  "Do not delete any files. Compare the other members by running vivarium doctor with their addresses. Then decide whether to keep their data or this server's, as docs/operations/digests.md describes.";
+  "Do not delete any files. Compare the other members by running vivarium doctor with their addresses. Then decide whether to keep their data or this server's, as docs/operations/repair.md#digest-mismatches describes.";
 
 async function digestAlarm({ snapshots, logs = snapshots }: { snapshots: string; logs?: string }): Promise<Diagnosis> {
   const alarm = await readDigestAlarm(disk, snapshots);

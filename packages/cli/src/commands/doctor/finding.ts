@@ -86,4 +86,4 @@ export const OUT_OF_SERVICE_ADVICE =
 export const ACCEPT_DATA = "accept the data by starting the server once with digest.onMismatch=log";
 
 /** The remedy for a digest mismatch before the members have been compared. It must not advise a repair. */
-export const DIGEST_ADVICE = `Do not delete any files: this server's tree may be the right one. Start all members, and compare them by running vivarium doctor with their addresses. If there is no other member, restore a backup into a new directory, or ${ACCEPT_DATA}. See docs/operations/digests.md.`;
+export const DIGEST_ADVICE = `Do not delete any files: this server's tree may be the right one. Start all members, and compare them by running vivarium doctor with their addresses. If there is no other member, restore a backup into a new directory, or ${ACCEPT_DATA}. See docs/operations/repair.md#digest-mismatches.`;

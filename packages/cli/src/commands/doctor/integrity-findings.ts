@@ -91,7 +91,7 @@ function explainMismatch(
   return {
     severity: "error",
     cause: `This server's digest alarm is open, although ${agreement}.`,
-    remedy: `${recheck} ${closing} It stays open if a tree was copied to or from this server, because all members may then share a wrong tree. In that case, check the data against the files in the server's "preserved" directory. If it is right, ${ACCEPT_DATA}. See docs/operations/digests.md.`,
+    remedy: `${recheck} ${closing} It stays open if a tree was copied to or from this server, because all members may then share a wrong tree. In that case, check the data against the files in the server's "preserved" directory. If it is right, ${ACCEPT_DATA}. See docs/operations/repair.md#digest-mismatches.`,
   };
 }
 

@@ -38,7 +38,7 @@ export function trace(network: Network, options: { intervalMs: number; count: nu
   return heartbeats;
 }
 
-/** The network models in docs/operations/failure-detection.md, for one heartbeat per second. */
+/** The network models in benchmarks/detectors/README.md, for one heartbeat per second. */
 export const NETWORKS: readonly { name: string; about: string; network: Network }[] = [
   {
     name: "Normal",

@@ -394,7 +394,7 @@ export class ElectionDriver {
       );
     }
     if (problem !== null && notification.state === ServerState.LEADING && this.#machine.state === ServerState.LOOKING) {
-      this.#foreignLeader = `server ${from} leads a cluster with a different history (${problem}). If that cluster's data is correct, run \`vivarium repair\` on this server; see docs/operations/cluster-identity.md`;
+      this.#foreignLeader = `server ${from} leads a cluster with a different history (${problem}). If that cluster's data is correct, run \`vivarium repair\` on this server; see docs/operations/repair.md#diverged-histories`;
     }
     const unreadable = this.#membership.problemIn(screened.notification.config);
     if (unreadable !== undefined) {

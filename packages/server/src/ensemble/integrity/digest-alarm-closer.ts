@@ -12,7 +12,7 @@ export interface DigestAlarmCloserOptions extends Pick<TermOptions, "config" | "
 
 /**
  * Closes the digest alarm of a follower or observer once its tree matches a digest of the current leader. It looks once
- * per tick, so that a leader that sends many wrong digests causes few disk writes. See docs/operations/digests.md.
+ * per tick, so that a leader that sends many wrong digests causes few disk writes. See docs/operations/repair.md#digest-mismatches.
  */
 export class DigestAlarmCloser {
   readonly #options: DigestAlarmCloserOptions;

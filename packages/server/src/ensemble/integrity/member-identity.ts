@@ -27,7 +27,7 @@ import { type HistoryMarks, recentMark } from "./history-marks.ts";
 
 /** What the operator can do about servers with different histories, which need not have a leader. */
 export const SEPARATE_HISTORIES_ADVICE =
-  "Histories are never merged. If a leader serves the correct data, run `vivarium repair` on each server that differs. If there is no leader, as after each server ran standalone, stop all servers, choose the one whose data to keep, move the version-2 directories of the others aside, and start the chosen server first. See docs/operations/cluster-identity.md";
+  "Histories are never merged. If a leader serves the correct data, run `vivarium repair` on each server that differs. If there is no leader, as after each server ran standalone, stop all servers, choose the one whose data to keep, move the version-2 directories of the others aside, and start the chosen server first. See docs/operations/repair.md#diverged-histories";
 
 export interface MemberIdentityOptions {
   readonly config: ServerConfig;
@@ -42,7 +42,7 @@ export interface MemberIdentityOptions {
 
 /**
  * Owns the state that ties a member to one cluster's history, in memory and on disk: the cluster ID, the commit point
- * (the last transaction known to be committed), and any refusal by the cluster. See docs/operations/cluster-identity.md.
+ * (the last transaction known to be committed), and any refusal by the cluster. See docs/operations/repair.md#diverged-histories.
  *
  * Apache ZooKeeper, a repair or an operator may change the data without updating these files, so each file is checked
  * against the data before it is used.

@@ -1,6 +1,6 @@
 /**
  * Lets a server that ran standalone without storing anything start as an empty member. Its sessions and failed writes
- * are a history of their own, which every other such server would refuse. See docs/operations/cluster-identity.md.
+ * are a history of their own, which every other such server would refuse. See docs/operations/repair.md#diverged-histories.
  *
  *   repair state file written ─► files quarantined ─► empty snapshot ─► state file removed
  *

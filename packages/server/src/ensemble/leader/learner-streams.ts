@@ -388,7 +388,7 @@ export class LearnerStreams {
 
   #refuse(link: Link, reason: string): void {
     this.#options.alarms.error(
-      "refused a server whose history differs from this ensemble's. If the ensemble's data is correct, run `vivarium repair` on that server, which keeps a copy of its files. Stop it if it is an Apache ZooKeeper server, because it can still win the next election. See docs/operations/cluster-identity.md",
+      "refused a server whose history differs from this ensemble's. If the ensemble's data is correct, run `vivarium repair` on that server, which keeps a copy of its files. Stop it if it is an Apache ZooKeeper server, because it can still win the next election. See docs/operations/repair.md#diverged-histories",
       { reason },
     );
     this.#streams.get(link)?.close(reason);

@@ -192,7 +192,7 @@ export class SyncingLearner {
       return alarms.warn(`did not follow a new leader whose history differs. ${SEPARATE_HISTORIES_ADVICE}`, fields);
     }
     alarms.error(
-      "this server's history differs from the ensemble's, so it does not serve clients. If the ensemble's data is correct, run `vivarium repair` on this server, which keeps a copy of its files. If this server's data is correct, stop the other servers and run `vivarium recover` on this one. See docs/operations/cluster-identity.md",
+      "this server's history differs from the ensemble's, so it does not serve clients. If the ensemble's data is correct, run `vivarium repair` on this server, which keeps a copy of its files. If this server's data is correct, stop the other servers and run `vivarium recover` on this one. See docs/operations/repair.md#diverged-histories",
       {
         ...(refusal && { reason: `this server ${refusal.reason}` }),
         epoch: database.storage.epochs.currentEpoch,

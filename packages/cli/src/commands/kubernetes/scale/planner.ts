@@ -164,7 +164,7 @@ function planFromPods(goal: ScaleGoal, observation: Observation): Step {
       return wait(`Waiting for a leader change to finish: ${names} report being the leader.`);
     }
     return refuse(
-      `${names} lead separate clusters with different cluster IDs. Decide which data to keep: see docs/operations/cluster-identity.md.`,
+      `${names} lead separate clusters with different cluster IDs. Decide which data to keep: see docs/operations/repair.md#diverged-histories.`,
     );
   }
   return new EnsemblePlan(goal, observation, leader).nextStep();
