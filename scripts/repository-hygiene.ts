@@ -138,7 +138,7 @@ const rules: Rule[] = [
   },
   {
     message: "a commit hash in a page for users: name a version, or link to benchmarks/results.md",
-    files: (path) => /^README\.md$|^docs\/(?!internals\/|progress\.md).*\.md$/.test(path),
+    files: (path) => /^README\.md$|^docs\/(?!internals\/).*\.md$/.test(path),
     // A hash has letters and digits, unlike a number or a word. An ID in an example is part of a longer name.
     find: lines(/(?<![\w./"-])(?=\d*[a-f])(?=[a-f]*\d)([\da-f]{7,12}|[\da-f]{40})(?![\w-])/),
     badExample: ["docs/guide/a.md", "measured at commit `7323a9348004`."],

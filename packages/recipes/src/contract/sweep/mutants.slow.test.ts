@@ -1,4 +1,4 @@
-/** Shows that the sweep finds bugs that the client and the recipes once had. */
+/** Shows that the sweep finds realistic bugs, by injecting them into the client and the recipes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Edit, importMutant } from "@vivarium/test-support/mutants";
