@@ -31,7 +31,7 @@ export function checkPause({ operation, isPlanned, pauseMs }: Measurement): stri
   return [`${operation}: writes paused for ${seconds(pauseMs)}, and the limit is ${seconds(PAUSE_LIMIT_MS)}`];
 }
 
-/** Formats the results as Markdown, for the section "Test results" of docs/operations/kubernetes.md. */
+/** Formats the results as Markdown. */
 export function formatResults(results: readonly ScenarioResult[]): string {
   const measurements = results.flatMap((result) => result.measurements);
   const rows = [...new Set(measurements.map(({ operation }) => operation))].map((operation) => {
