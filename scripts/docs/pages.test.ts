@@ -30,7 +30,7 @@ for (const name of [
   "programming",
   "fencing-tokens",
   "errors",
-  "write-resolution",
+  "extensions",
   "migrate-from-node-clients",
   "testkit",
 ]) {

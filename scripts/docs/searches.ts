@@ -11,7 +11,7 @@ const SEARCHES = {
   "guide/installation": ["install", "npm install", "installing", "uninstall"],
   "guide/tutorial": ["getting started", "quickstart"],
   "guide/programming": ["watches", "ephemeral nodes", "compare-and-swap", "compare and swap"],
-  "guide/consistency": ["linearizable", "stale reads"],
+  "guide/guarantees": ["linearizable", "stale reads"],
   "guide/errors": ["retry", "retries", "connection loss"],
   "guide/fencing-tokens": ["fencing token"],
   "guide/graceful-shutdown": ["graceful shutdown", "SIGTERM"],

@@ -106,7 +106,7 @@ export interface ClientOptions {
   /**
    * After a connection loss, asks the next server what happened to each write in flight, and resends those that were
    * not applied. With false, or on an Apache server, such writes fail with `ConnectionLossError`. Default: true.
-   * @see docs/guide/write-resolution.md
+   * @see docs/guide/extensions.md#write-resolution
    */
   resolveWrites?: boolean;
   /**
