@@ -40,7 +40,7 @@ const FIELD_BOOSTS = { title: 5, keywords: 5, names: 4, titles: 1.5, text: 1 };
 /** The weight of a page by its URL. The first match applies, and the default is 1. */
 const PAGE_WEIGHTS: [RegExp, number][] = [
   [/\/api\//, 0.3],
-  [/\/internals\/(changelog|readme|roadmap|known-bugs)\./, 0.4],
+  [/\/internals\/(changelog|readme|roadmap)\./, 0.4],
   [/\/reference\/(shell-commands|metrics|configuration)\./, 0.6],
 ];
 

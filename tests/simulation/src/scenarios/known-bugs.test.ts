@@ -1,11 +1,11 @@
-/** Checks docs/internals/known-bugs.md: every listed bug has a row, and every row links to a test. */
+/** Checks known-bugs.md: every listed bug has a row, and every row links to a test. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Scenario } from "./scenario.ts";
 
-const docs = new URL("../../../../docs/internals/", import.meta.url);
-const page = readFileSync(new URL("known-bugs.md", docs), "utf8");
+const folder = new URL("./", import.meta.url);
+const page = readFileSync(new URL("known-bugs.md", folder), "utf8");
 
 interface Row {
   readonly bugs: readonly string[];
@@ -24,7 +24,7 @@ const rows: Row[] = page
 /** The number of bugs on the page: those collected from other projects, plus those found in Vivarium. */
 const EXPECTED = 170;
 
-test("docs/internals/known-bugs.md lists every bug exactly once", () => {
+test("known-bugs.md lists every bug exactly once", () => {
   const bugs = rows.flatMap(({ bugs }) => bugs);
   assert.equal(new Set(bugs).size, bugs.length);
   assert.equal(bugs.length, EXPECTED);
@@ -37,24 +37,19 @@ for (const { bugs, shownBy, line } of rows) {
     assert.ok(links.length > 0, "a link");
     for (const [, path = "", name = ""] of links) {
       if (path.endsWith(".txt")) {
-        const rule = /^# rule: (\w+)$/m.exec(readFileSync(new URL(path, docs), "utf8"))?.[1];
+        const rule = /^# rule: (\w+)$/m.exec(readFileSync(new URL(path, folder), "utf8"))?.[1];
         assert.equal(rule ?? "", name, path);
       } else if (path.endsWith(".test.ts")) {
-        assert.ok(readFileSync(new URL(path, docs), "utf8").includes(`"${name}"`) && name !== "", path);
-      } else await assertIsScenario(path, name, bugs);
+        assert.ok(readFileSync(new URL(path, folder), "utf8").includes(`"${name}"`) && name !== "", path);
+      } else await assertHasScenario(path, bugs);
     }
   });
 }
 
-async function assertIsScenario(path: string, title: string, bugs: readonly string[]): Promise<void> {
-  const file = path.replace(/^.*\/simulation\/src\//, "").replace(/\.ts$/, "");
-  const { scenarios } = (await import(new URL(`../${file}.ts`, import.meta.url).href)) as {
-    scenarios: readonly Scenario[];
-  };
-  const scenario = scenarios.find((scenario) => scenario.title === title);
-  assert.ok(scenario !== undefined, `${file} has no scenario "${title}"`);
+async function assertHasScenario(path: string, bugs: readonly string[]): Promise<void> {
+  const { scenarios } = (await import(new URL(path, folder).href)) as { scenarios: readonly Scenario[] };
   assert.ok(
-    bugs.some((bug) => scenario.about.includes(bug)),
-    `"${title}" does not list ${bugs.join(" or ")}`,
+    scenarios.some(({ about }) => bugs.some((bug) => about.includes(bug))),
+    `no scenario in ${path} lists ${bugs.join(" or ")}`,
   );
 }

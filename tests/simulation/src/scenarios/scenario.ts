@@ -29,7 +29,7 @@ interface SourceEditMutant extends MutantBase, Edit {
  * servers must pass the scenario, and each of its mutants must fail it.
  */
 export interface Scenario {
-  /** The names of the bugs in docs/internals/known-bugs.md. */
+  /** The names of the bugs in known-bugs.md. */
   readonly about: readonly string[];
   readonly title: string;
   /** Edits applied both with and without a mutant, for example to lower a limit that would take too long to reach. */
