@@ -7,7 +7,9 @@ const MIB = 1 << 20;
 export const MIN_BUFFER_BYTES = 32 * MIB;
 /**
  * The fraction of memory reserved as slack, for memory that is not charged to the budget. In a container of 512 MiB,
- * `npm run abuse` exceeds `memoryLimit` with 37.5%. docs/internals/memory.md#slack says what takes that memory.
+ * `npm run abuse` exceeds `memoryLimit` with 37.5%. The leader's peaks there, which do not coincide, are in MiB:
+ * freed buffers that the allocator keeps 50 to 70, old generation 40 to 55, young generation 30, buffer pools 30,
+ * dead buffers 20, and the gateway and admin port 20. See docs/internals/memory.md#slack.
  */
 const SLACK_SHARE = 0.45;
 const MAX_SLACK_BYTES = 256 * MIB;
