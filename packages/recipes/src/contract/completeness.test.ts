@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as recipes from "../index.ts";
 import { BOUNDS, boundTexts } from "./cost/bounds.ts";
-import { readPage, unexplainedCosts } from "./cost/cost-checks.ts";
+import { documentedCosts, unexplainedCosts } from "./cost/cost-checks.ts";
 import { WORKLOADS } from "./cost/workloads.ts";
 import { ENTRIES } from "./entries/index.ts";
 import { WAIT_AFTER_KILL } from "./neighbours/killed-contender.ts";
@@ -37,23 +37,19 @@ test("every recipe has either a case with two versions, or a reason why its proc
   assert.deepEqual([...withCases, ...Object.keys(NOTHING_TO_AGREE_ON)].sort(), [...names].sort());
 });
 
-test("every cost that may grow is explained on the recipe's own page", () => {
-  for (const [name, workload] of Object.entries(WORKLOADS)) {
-    const { page, grows = [] } = workload;
-    if (grows.length === 0) continue;
-    const text = readPage(workload);
-    assert.ok(text.includes(name), `${page}.md is not the page of ${name}`);
-    const example = "Requests grow with the number of …, because …";
-    assert.deepEqual(unexplainedCosts(text, grows), [], `${page}.md needs a sentence such as "${example}"`);
+test("the docs explain every cost that may grow", () => {
+  for (const [name, { grows = [] }] of Object.entries(WORKLOADS)) {
+    const example = `For \`${name}\`, requests grow with the number of …, because …`;
+    const unexplained = unexplainedCosts(documentedCosts(name), grows);
+    assert.deepEqual(unexplained, [], `docs/recipes/index.md needs a list item such as "${example}"`);
   }
 });
 
-test("the page of every recipe states the bounds of its requests and bytes", () => {
-  for (const [name, workload] of Object.entries(WORKLOADS)) {
+test("the docs state the bounds of every recipe's requests and bytes", () => {
+  for (const name of Object.keys(WORKLOADS)) {
     assert.ok(name in BOUNDS, `add ${name} to BOUNDS`);
-    const text = readPage(workload).replaceAll(/\s+/g, " ");
     for (const bound of boundTexts(name))
-      assert.ok(text.includes(bound), `${workload.page}.md does not say "${bound}"`);
+      assert.ok(documentedCosts(name).includes(bound), `the row of ${name} in docs/recipes/index.md lacks "${bound}"`);
   }
 });
 

@@ -1,4 +1,4 @@
-/** The highest costs that the checks accept: about a quarter above the measured ones. Each recipe's page states them. */
+/** The highest costs that the checks accept: about a quarter above the measured ones. The docs state them. */
 
 export type Bound = readonly [requests: number, kB: number];
 
@@ -53,8 +53,8 @@ export const SIZED_BOUNDS: Readonly<Record<string, Bound>> = {
   TreeCache: [1.3, 0.3],
 };
 
-/** Returns the bounds of a recipe in the words of its page. */
+/** Returns the bounds of a recipe as docs/recipes/index.md writes them. */
 export function boundTexts(recipe: string): string[] {
   const bounds = [BOUNDS[recipe]?.few, BOUNDS[recipe]?.many, SIZED_BOUNDS[recipe]];
-  return bounds.flatMap((bound) => (bound === undefined ? [] : ` ${bound[0]} requests and ${bound[1]} kB`));
+  return bounds.flatMap((bound) => (bound === undefined ? [] : ` ${bound[0]} (${bound[1]} kB)`));
 }

@@ -64,8 +64,12 @@ export function unexplainedCosts(page: string, grows: readonly Cost[]): Cost[] {
   return grows.filter((cost) => !subjects.some((subject) => subject.includes(cost)));
 }
 
-export function readPage({ page }: Workload): string {
-  return readFileSync(new URL(`../../../../../docs/recipes/${page}.md`, import.meta.url), "utf8");
+/** Returns the table rows and list items under "Costs" in docs/recipes/index.md that name a recipe. */
+export function documentedCosts(recipe: string): string {
+  const page = readFileSync(new URL("../../../../../docs/recipes/index.md", import.meta.url), "utf8");
+  const section = page.split(/^## /m).find((text) => text.startsWith("Costs")) ?? "";
+  const entries = section.split(/^(?=\S)/m).filter((text) => /^[|-]/.test(text));
+  return entries.filter((text) => text.includes(`\`${recipe}\``)).join("");
 }
 
 /** Returns a function whose promise resolves when it has been called `count` times. */

@@ -55,11 +55,9 @@ export interface Contender {
 }
 
 export interface Workload {
-  /** The name of the recipe's page in docs/recipes. */
-  readonly page: string;
   /** Whether the operation stores or reads `value`. Only then is it also measured with a large one. */
   readonly hasValues?: true;
-  /** The costs that must grow with the number of contenders. The page must say why. */
+  /** The costs that must grow with the number of contenders. docs/recipes/index.md must say why. */
   readonly grows?: readonly Cost[];
   /** Runs once on another client, before the measurement. */
   prepare?(contender: Omit<Contender, "index" | "meet">): Promise<unknown>;
@@ -90,14 +88,13 @@ function untilStopped(run: (stop: () => void, options: { signal: AbortSignal }) 
 }
 
 /** An update that waits in a writer queue. */
-function update(page: string, operate: Workload["operate"]): Workload {
-  return { page, operate, grows: ["requests", "bytes"] };
+function update(operate: Workload["operate"]): Workload {
+  return { operate, grows: ["requests", "bytes"] };
 }
 
 /** Each contender loads the cache, and follows one change. */
 function cache(create: (zk: ZooKeeper) => Cache<string>, changedPath: string): Workload {
   return {
-    page: "caches",
     hasValues: true,
     prepare: ({ zk, value }) => zk.multi().create(PATH, value).create(`${PATH}/child`, value).commit(),
     operate: ({ zk, index, value, meet }) =>
@@ -115,7 +112,6 @@ function queue<Recipe extends BaseQueue<string>>(
   put: (queue: Recipe, value: string) => Promise<void>,
 ): Workload {
   return {
-    page: "queue",
     grows: ["requests", "bytes", "writes", "watch events"],
     hasValues: true,
     async operate({ zk, value }) {
@@ -128,15 +124,12 @@ function queue<Recipe extends BaseQueue<string>>(
 
 /** The workloads by recipe. */
 export const WORKLOADS: Readonly<Record<string, Workload>> = {
-  AtomicLong: update("atomic-value", ({ zk }) => new AtomicLong(zk, PATH).increment()),
+  AtomicLong: update(({ zk }) => new AtomicLong(zk, PATH).increment()),
   AtomicValue: {
-    ...update("atomic-value", ({ zk, index, value }) =>
-      new AtomicValue(zk, PATH, { codec, initial: "" }).set(value + index),
-    ),
+    ...update(({ zk, index, value }) => new AtomicValue(zk, PATH, { codec, initial: "" }).set(value + index)),
     hasValues: true,
   },
   Barrier: {
-    page: "barrier",
     prepare: ({ zk }) => new Barrier(zk, PATH).set(),
     operate({ zk, index, meet }) {
       const barrier = new Barrier(zk, PATH);
@@ -144,7 +137,6 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     },
   },
   changes: {
-    page: "changes",
     hasValues: true,
     prepare: ({ zk, value }) => zk.create(PATH, value),
     async operate({ zk, index, value, meet }) {
@@ -160,7 +152,6 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   },
   // The processes compete for three ticks.
   ClusterJob: {
-    page: "cluster-job",
     async operate({ zk, meet }) {
       await meet();
       const job = new ClusterJob(zk, PATH, { everyMs: 1000 });
@@ -171,13 +162,12 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     },
   },
   Configuration: {
-    ...update("configuration", ({ zk, index, value }) =>
+    ...update(({ zk, index, value }) =>
       new Configuration(zk, PATH, { codec: json<string>(), initial: "" }).set(value + index),
     ),
     hasValues: true,
   },
   CountdownLatch: {
-    page: "countdown-latch",
     grows: ["requests", "bytes", "watch events"],
     async operate({ zk, contenders }) {
       const latch = new CountdownLatch(zk, PATH, { count: contenders });
@@ -190,40 +180,34 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     (queue, value) => queue.put(value, { delayMs: 0 }),
   ),
   DoubleBarrier: {
-    page: "double-barrier",
     operate: ({ zk, contenders }) => new DoubleBarrier(zk, PATH, { members: contenders }).run(doNothing),
   },
   FeatureFlags: {
-    ...update("configuration", ({ zk, index, value }) =>
+    ...update(({ zk, index, value }) =>
       new FeatureFlags(zk, PATH, { dark: false }).set("dark", { on: [value + index] }),
     ),
     hasValues: true,
   },
   Group: {
-    page: "group",
     hasValues: true,
     operate: ({ zk, index, value, meet }) => whileOpen(new Group(zk, PATH).join(`name-${index}`, value), meet),
     load: (zk) => whileOpen(new Group(zk, PATH).start(), doNothing),
   },
-  IdBlocks: update("id-blocks", ({ zk }) => new IdBlocks(zk, PATH).next()),
+  IdBlocks: update(({ zk }) => new IdBlocks(zk, PATH).next()),
   inspectLocks: {
-    page: "inspect-locks",
     prepare: ({ zk }) => new Mutex(zk, PATH).acquire(),
     operate: ({ zk }) => inspectLocks(zk, [PATH]),
   },
   LeaderLatch: {
-    page: "leader-latch",
     operate: ({ zk }) => whileOpen(new LeaderLatch(zk, PATH).start(), (latch) => latch.waitForLeadership()),
   },
   LeaderSelector: {
-    page: "leader-selector",
     operate: ({ zk }) => untilStopped((stop, options) => new LeaderSelector(zk, PATH).run(stop, options)),
   },
-  MultiLock: { page: "multi-lock", operate: ({ zk }) => new MultiLock(zk, [PATH, `${PATH}-2`]).run(doNothing) },
-  Mutex: { page: "mutex", operate: ({ zk }) => new Mutex(zk, PATH).run(doNothing) },
+  MultiLock: { operate: ({ zk }) => new MultiLock(zk, [PATH, `${PATH}-2`]).run(doNothing) },
+  Mutex: { operate: ({ zk }) => new Mutex(zk, PATH).run(doNothing) },
   NodeCache: cache((zk) => new NodeCache(zk, PATH, { codec }), PATH),
   PersistentNode: {
-    page: "persistent-node",
     hasValues: true,
     operate: ({ zk, index, value }) =>
       whileOpen(new PersistentNode(zk, `${PATH}/name-${index}`, "").start(), (node) => node.set(value)),
@@ -243,27 +227,23 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     (zk) => new Queue(zk, PATH, { codec }),
     (queue, value) => queue.put(value),
   ),
-  RateLimiter: update("rate-limiter", ({ zk }) => new RateLimiter(zk, PATH, { limit: 1000 }).acquire()),
+  RateLimiter: update(({ zk }) => new RateLimiter(zk, PATH, { limit: 1000 }).acquire()),
   ReadWriteLock: {
-    page: "read-write-lock",
     operate: ({ zk, index }) => new ReadWriteLock(zk, PATH)[index % 4 === 0 ? "write" : "read"].run(doNothing),
   },
-  Semaphore: { page: "semaphore", operate: ({ zk }) => new Semaphore(zk, PATH, { limit: 2 }).run(doNothing) },
+  Semaphore: { operate: ({ zk }) => new Semaphore(zk, PATH, { limit: 2 }).run(doNothing) },
   ServiceDiscovery: {
-    page: "discovery",
     hasValues: true,
     operate: ({ zk, value, meet }) =>
       whileOpen(new ServiceDiscovery(zk, PATH).register({ name: "api", payload: { value } }), meet),
   },
   ServiceProvider: {
-    page: "discovery",
     hasValues: true,
     prepare: ({ zk, value }) => new ServiceDiscovery(zk, PARENT).register({ name: "api", payload: { value } }),
     operate: ({ zk }) =>
       whileOpen(new ServiceDiscovery(zk, PARENT).service("api").start(), (provider) => provider.run(doNothing)),
   },
   SetPartitioner: {
-    page: "set-partitioner",
     grows: ["requests", "bytes", "watch events"],
     operate({ zk, index, meet }) {
       const partitioner = new SetPartitioner(zk, PATH, namesOf(10), { name: `name-${index}` });
@@ -277,9 +257,9 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     (zk) => new ShardedQueue(zk, PATH, { codec }),
     (queue, value) => queue.put(value),
   ),
-  SharedCount: update("atomic-value", ({ zk }) => new SharedCount(zk, PATH).update((count) => count + 1)),
+  SharedCount: update(({ zk }) => new SharedCount(zk, PATH).update((count) => count + 1)),
   transact: {
-    ...update("transact", ({ zk, value }) =>
+    ...update(({ zk, value }) =>
       transact(zk, async (tx) => {
         await tx.get(PATH);
         tx.setData(PATH, value);
@@ -293,13 +273,11 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     load: (zk) => whileOpen(new TreeCache(zk, PATH).start(), doNothing),
   },
   TtlNode: {
-    page: "persistent-node",
     hasValues: true,
     operate: ({ zk, index, value }) =>
       whileOpen(new TtlNode(zk, `${PATH}/name-${index}`, value, { ttlMs: 600_000 }).start(), doNothing),
   },
   TwoPhaseCommit: {
-    page: "two-phase-commit",
     grows: ["bytes"],
     hasValues: true,
     async operate({ zk, index, contenders, value }) {
