@@ -1,4 +1,4 @@
-/** Scenarios in which the servers behave correctly, but the simulator once reported a violation. */
+/** Scenarios in which the servers behave correctly, so the simulator must report no violation. */
 import assert from "node:assert/strict";
 import { QuorumPacketType } from "@vivarium/core/protocol";
 import { checkAlarms } from "../checkers/check-alarms.ts";

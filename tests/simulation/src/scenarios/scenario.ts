@@ -25,7 +25,7 @@ interface SourceEditMutant extends MutantBase, Edit {
 }
 
 /**
- * A regression test for a known bug: the steps that once triggered it, and the assertions at the end. The unmodified
+ * A regression test for a known bug: the steps that trigger it, and the assertions at the end. The unmodified
  * servers must pass the scenario, and each of its mutants must fail it.
  */
 export interface Scenario {
