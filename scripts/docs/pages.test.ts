@@ -26,14 +26,7 @@ const sampleOf = (page: string, language: string) =>
 const adaptTo = (server: TestServer, code: string) =>
   code.replace(/(zk\d:2181,?)+/g, server.connectString).replace(/\btimeoutMs: [\d_]+/g, "timeoutMs: 600_000");
 
-for (const name of [
-  "programming",
-  "fencing-tokens",
-  "errors",
-  "extensions",
-  "migrate-from-node-clients",
-  "testkit",
-]) {
+for (const name of ["programming", "fencing-tokens", "errors", "extensions", "migrate-from-node-clients", "testkit"]) {
   const page = `docs/guide/${name}.md`;
   test(`the examples of ${page} run as one program`, async (t) => {
     const server = await TestServer.start();
