@@ -134,14 +134,6 @@ export const fixtures: Record<string, Fixture> = {
   "docs/internals/memory.md": {
     rules: [{ when: /^node .*/, as: '(cd "$CHECKOUT"; $&)' }],
   },
-  "docs/internals/testing.md": {
-    rules: [
-      {
-        when: /^(npm run (crash|fuzz|fuzz:connections|abuse)|TEST_IO_THREADS=1) /,
-        skip: "takes minutes; a step of .ci/run makes a shorter run",
-      },
-    ],
-  },
   "docs/operations/migrate.md": {
     before: ensembleOfOne,
     rules: [
