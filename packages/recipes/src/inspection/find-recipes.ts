@@ -1,6 +1,7 @@
 /** A bounded search of a subtree for the services, queues, elections, held locks, groups and jobs of applications. */
 import { childPath, NoAuthError, NoNodeError } from "@vivarium/client";
 import { parentOf } from "@vivarium/client/internal";
+import { mapKeyOf } from "../core/hash.ts";
 import { PARTY } from "../groups/group.ts";
 import { NodeNames } from "../locking/index.ts";
 import type { LockReport } from "../locks/inspect-locks.ts";
@@ -277,14 +278,14 @@ class Search {
     const leases = await leasesAround(this.#inspection.zk, parent);
     const path = leases ?? parent;
     if (count > MAX_SORTED_CONTENDERS && leases === undefined) {
-      this.#contenders.set(path, { path, type: "lock", holders: 1, waiting: count - 1, holder: null });
+      this.#contenders.set(mapKeyOf(path), { path, type: "lock", holders: 1, waiting: count - 1, holder: null });
       return;
     }
     this.#stepsLeft -= Math.floor(count / NAMES_PER_STEP);
     const { result } = await this.#withTemporaryMemory((inspection) => contendersView(inspection, path));
     const { type, total, holders, contenders } = result;
     const holder = contenders[0]?.data?.text ?? null;
-    if (total > 0) this.#contenders.set(path, { path, type, holders, waiting: total - holders, holder });
+    if (total > 0) this.#contenders.set(mapKeyOf(path), { path, type, holders, waiting: total - holders, holder });
   }
 
   /** Runs a read that does not keep the names that it lists, so that the next one can reuse their memory. */

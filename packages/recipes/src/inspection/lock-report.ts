@@ -1,5 +1,6 @@
 import { NoAuthError, type ZooKeeper } from "@vivarium/client";
 import { ForeignNodeError } from "../core/errors.ts";
+import { mapKeyOf } from "../core/hash.ts";
 import { semaphoreMutexOf } from "../locks/holder-count.ts";
 import {
   type InspectedLock,
@@ -19,14 +20,15 @@ export async function inspectFoundLocks(
   found: readonly string[],
   options: InspectLocksOptions,
 ): Promise<LockReport & { readonly isComplete: boolean }> {
-  const paths = new Set<string>();
+  const paths = new Map<string, string>();
   for (const path of found) {
     const leases = await leasesAround(zk, path);
-    for (const part of leases === undefined ? [path] : [leases, semaphoreMutexOf(leases)]) paths.add(part);
+    for (const part of leases === undefined ? [path] : [leases, semaphoreMutexOf(leases)])
+      paths.set(mapKeyOf(part), part);
   }
   const locks: InspectedLock[] = [];
   let isComplete = true;
-  for (const path of paths) {
+  for (const path of paths.values()) {
     try {
       locks.push(...(await inspectLocks(zk, [path], options)).locks);
     } catch (error) {

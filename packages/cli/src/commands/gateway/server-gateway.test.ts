@@ -120,7 +120,7 @@ test("each history entry is authorized by the ACL that the node had at the time"
     "acl public digest:anna:HASH:cdrwa world:anyone:r",
     "acl public digest:anna:HASH:cdrwa",
     "changed secret again",
-    "deleted ",
+    "deleted  digest:anna:HASH:cdrwa",
   ]);
 });
 
@@ -132,7 +132,10 @@ test("roles restrict the history of a deleted node", async (t) => {
   await zk.delete("/a");
   await zk.create("/zookeeper/roles", JSON.stringify({ all: { members: ["world:anyone"], paths: { "/b": "r" } } }));
   assert.deepEqual(await historyAt(port, "/a", {}), []);
-  assert.deepEqual(await historyAt(port, "/a", basic("root")), ["created secret world:anyone:cdrwa", "deleted "]);
+  assert.deepEqual(await historyAt(port, "/a", basic("root")), [
+    "created secret world:anyone:cdrwa",
+    "deleted  world:anyone:cdrwa",
+  ]);
 });
 
 const addresses: [title: string, settings: object, headers: Record<string, string>, isLocal: boolean][] = [
