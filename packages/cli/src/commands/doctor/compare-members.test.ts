@@ -134,7 +134,7 @@ for (const [title, server, others, expected] of alarms) {
     const texts = findings.flatMap(({ severity, cause, evidence, remedy }) => [severity, cause, ...evidence, remedy]);
     const report = [...texts, ...unchecked].join(" ");
     assert.match(report, expected);
-    assert.doesNotMatch(report, /repair/);
+    assert.doesNotMatch(report, /repair(?!\.md#digest-mismatches)/);
   });
 }
 
