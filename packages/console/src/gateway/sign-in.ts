@@ -21,7 +21,7 @@ export const signInStatus = signal<SignInStatus>({
 export const userGeneration = signal(0);
 
 const firstStatus = Promise.withResolvers<void>();
-/** Resolves when `signInStatus` has come from the gateway. Until then its user is null, whoever is signed in. */
+/** Resolves when `signInStatus` has come from the gateway. Until then its user is null, even after a sign-in. */
 export const signInStatusLoaded = firstStatus.promise;
 
 /** The user whose sign-in has ended without a sign-out, until the next sign-in. */
