@@ -11,7 +11,7 @@ x-environment: &environment
   ZOO_CFG_EXTRA: session.generateSecret=true shutdownTimeoutMs=55000 joinExistingCluster=${JOIN_EXISTING_CLUSTER:-false}
 
 x-container: &container
-  image: vivarium:1.0.0
+  image: vivarium:2.0.0
   restart: unless-stopped
   # A stopping server first moves its clients to the others. Keep this above shutdownTimeoutMs.
   stop_grace_period: 60s

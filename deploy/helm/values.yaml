@@ -1,7 +1,7 @@
 # See README.md for an overview, and docs/operations/kubernetes.md for the procedures.
 
 # The image built from this repository's Dockerfile. The cluster must be able to pull it.
-image: vivarium:1.0.0
+image: vivarium:2.0.0
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
