@@ -1,7 +1,7 @@
 // Opens what earlier versions have stored, and checks that the files of a newer version are refused.
 
 import assert from "node:assert/strict";
-import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 import { test } from "node:test";
 import { connect, NoAuthError, text, type ZooKeeper } from "@vivarium/client";
@@ -25,9 +25,13 @@ import {
 } from "./testing/stored-data.ts";
 
 const FIXTURES = join(import.meta.dirname, "../src/testdata/stored-data");
-/** The files and optional fields that no fixture of a whole version has yet. */
+/** Small fixtures of the files and optional fields that were added between two releases. */
 const ADDITIONS = "additions";
 const disk = new NodeDisk();
+
+/** Returns the names of the fixtures that have this folder. */
+const fixturesWith = (folder: string) =>
+  readdirSync(FIXTURES).filter((name) => existsSync(join(FIXTURES, name, folder)));
 
 /** Returns the contents of all files below a directory, by their relative paths. */
 function filesIn(directory: string): Map<string, Buffer> {
@@ -71,10 +75,29 @@ async function serve(dataDir: string, wallMs: number, use: Use, settings = SETTI
   await clock.runUntil(run());
 }
 
+const checkTenants: Use = async (zk, anonymous, clock) => {
+  await assert.rejects(anonymous.getData("/teams/web/config"), NoAuthError);
+  await anonymous.addAuth("digest", "web:old");
+  assert.equal(String((await anonymous.getData("/teams/web/config")).data), "blue");
+  await assert.rejects(anonymous.create("/teams/web/third", ""), { name: "QuotaExceededError" });
+  await assert.rejects(anonymous.getData("/removed"), NoAuthError);
+  const { tenants } = JSON.parse(String((await zk.getData("/zookeeper/tenant-report")).data));
+  const web = tenants.find(({ name }: { name: string }) => name === "web");
+  assert.deepEqual(web.limits, { znodes: 2, bytes: 1000, rate: 100 });
+  // The old password has a grace period of one day.
+  clock.jumpWall(25 * HOUR_MS);
+  await assert.rejects(anonymous.getData("/teams/web/config"), NoAuthError);
+  await anonymous.addAuth("digest", "web:new");
+  await anonymous.getData("/teams/web/config");
+};
+
 interface Expected {
   stoppedMs: number;
   tickMs: number;
   nodes: string[];
+  /** The kinds of queue whose items have ids. Default: only "fifo". */
+  queuesWithIds?: string[];
+  hasTenants?: boolean;
   /** The state at the first of the incremental backup's two runs. */
   firstRun: { zxid: number; nodes: string[] };
 }
@@ -170,7 +193,7 @@ for (const version of readdirSync(FIXTURES).filter((name) => name !== ADDITIONS)
   });
 
   memberTest("each queue keeps its items' order, attempts, ids and due times", async (zk, _, clock) => {
-    const queues = Object.entries(queuesOf(zk));
+    const [queues, { queuesWithIds = ["fifo"] }] = [Object.entries(queuesOf(zk)), expected];
     const drain = async (values: string[], attempts: number[]) => {
       for (const [kind, { queue }] of queues) {
         const taken = [];
@@ -178,7 +201,11 @@ for (const version of readdirSync(FIXTURES).filter((name) => name !== ADDITIONS)
           taken.push([item.value, item.attempt, item.id]);
           await item.done();
         }
-        const items = values.map((value, at) => [value, attempts[at], kind === "fifo" ? value : undefined]);
+        const items = values.map((value, at) => [
+          value,
+          attempts[at],
+          queuesWithIds.includes(kind) ? value : undefined,
+        ]);
         // "urgent" was put last, with a better priority where the queue has one.
         if (values.includes("urgent") && ["kazoo", "priority"].includes(kind)) items.unshift(...items.splice(-1));
         assert.deepEqual(taken, items, kind);
@@ -196,6 +223,11 @@ for (const version of readdirSync(FIXTURES).filter((name) => name !== ADDITIONS)
     }
     await drain(["dead"], [1]);
   });
+
+  if (expected.hasTenants) {
+    memberTest("the tenants keep their members, limits and removal", checkTenants);
+    test(`${version}: a snapshot gives the tenants`, () => serve(at("snapshot"), expected.stoppedMs, checkTenants));
+  }
 
   memberTest("an item keeps its crashes", async (zk) => {
     await (await queuesOf(zk).fifo.queue.take()).fail(new Error("it failed"));
@@ -256,19 +288,21 @@ for (const version of readdirSync(FIXTURES).filter((name) => name !== ADDITIONS)
   });
 }
 
-test("a watermark with recoveries and stop snapshots is read, and its directory gives every node", async () => {
-  const dataDir = join(FIXTURES, ADDITIONS, "stop-snapshots");
-  const directories = { snapshots: join(dataDir, "version-2"), logs: join(dataDir, "datalog", "version-2") };
-  const { watermark, logCopy } = await storage.readWatermark(disk, directories);
-  assert.deepEqual(
-    [logCopy, watermark?.recoveries, watermark?.stopSnapshots],
-    ["current", 2, { zxids: [4, 8], logged: { txns: 8, bytes: 447 } }],
-  );
-  const use: Use = async (zk) => {
-    for (const path of ["/first", "/second"]) assert.equal(String((await zk.getData(path)).data), "x");
-  };
-  await serve(dataDir, watermark?.latestTimeMs ?? 0, use, `${SETTINGS}\ndataLogDir=/data/datalog`);
-});
+for (const version of fixturesWith("stop-snapshots")) {
+  test(`${version}: a watermark with recoveries and stop snapshots is read, and its directory gives every node`, async () => {
+    const dataDir = join(FIXTURES, version, "stop-snapshots");
+    const directories = { snapshots: join(dataDir, "version-2"), logs: join(dataDir, "datalog", "version-2") };
+    const { watermark, logCopy } = await storage.readWatermark(disk, directories);
+    assert.deepEqual(
+      [logCopy, watermark?.recoveries, watermark?.stopSnapshots],
+      ["current", 2, { zxids: [4, 8], logged: { txns: 8, bytes: 447 } }],
+    );
+    const use: Use = async (zk) => {
+      for (const path of ["/first", "/second"]) assert.equal(String((await zk.getData(path)).data), "x");
+    };
+    await serve(dataDir, watermark?.latestTimeMs ?? 0, use, `${SETTINGS}\ndataLogDir=/data/datalog`);
+  });
+}
 
 test("the ids of items with a priority or a due time are read", () =>
   serve(join(FIXTURES, ADDITIONS, "queue-ids"), Date.UTC(2028, 0), async (zk) => {
@@ -281,31 +315,19 @@ test("the ids of items with a priority or a due time are read", () =>
   }));
 
 test("stored tenants keep their members, limits and removal", () =>
-  serve(join(FIXTURES, ADDITIONS, "tenants"), Date.UTC(2028, 0), async (zk, anonymous, clock) => {
-    await assert.rejects(anonymous.getData("/teams/web/config"), NoAuthError);
-    await anonymous.addAuth("digest", "web:old");
-    assert.equal(String((await anonymous.getData("/teams/web/config")).data), "blue");
-    await assert.rejects(anonymous.create("/teams/web/third", ""), { name: "QuotaExceededError" });
-    await assert.rejects(anonymous.getData("/removed"), NoAuthError);
-    const { tenants } = JSON.parse(String((await zk.getData("/zookeeper/tenant-report")).data));
-    const web = tenants.find(({ name }: { name: string }) => name === "web");
-    assert.deepEqual(web.limits, { znodes: 2, bytes: 1000, rate: 100 });
-    // The old password ends on 2 January 2028.
-    clock.jumpWall(25 * HOUR_MS);
-    await assert.rejects(anonymous.getData("/teams/web/config"), NoAuthError);
-    await anonymous.addAuth("digest", "web:new");
-    await anonymous.getData("/teams/web/config");
-  }));
+  serve(join(FIXTURES, ADDITIONS, "tenants"), Date.UTC(2028, 0), checkTenants));
 
 test("the original path in an export of the console is read", async () => {
   const file = join(FIXTURES, ADDITIONS, "console-export.json");
   assert.equal(entriesOf(await parseTreeFile(readFileSync(file), file), file).get("")?.exportedFrom, "/shop/config");
 });
 
-test("the record of a rollback is read", async () => {
-  const directory = join(FIXTURES, ADDITIONS, "rollback");
-  assert.equal(await storage.readRollback(disk, { snapshots: directory, logs: directory }), 1);
-});
+for (const version of fixturesWith("rollback")) {
+  test(`${version}: the record of a rollback is read`, async () => {
+    const directory = join(FIXTURES, version, "rollback");
+    assert.equal(await storage.readRollback(disk, { snapshots: directory, logs: directory }), 1);
+  });
+}
 
 /** Copies a part of a fixture, replaces one file, and returns the copy with a check that no file has changed since. */
 function copyWith(part: string, file: string, change: (text: string) => string) {

@@ -13,7 +13,17 @@ import { loadConfig, startServer } from "@vivarium/server/internal/startup";
 import * as storage from "@vivarium/server/internal/storage";
 import { DataTree } from "@vivarium/server/internal/tree";
 import { createTempDirectory } from "@vivarium/test-support";
-import { HOUR_MS, LIMITER, listNodes, podVolume, queuesOf, SETTINGS, STATES, SUPERUSER } from "./stored-data.ts";
+import {
+  digestId,
+  HOUR_MS,
+  LIMITER,
+  listNodes,
+  podVolume,
+  queuesOf,
+  SETTINGS,
+  STATES,
+  SUPERUSER,
+} from "./stored-data.ts";
 
 const target = resolve(process.argv[2] ?? assert.fail("name the folder for the fixture"));
 const program = join(import.meta.dirname, "../../bin/vivarium.js");
@@ -42,6 +52,17 @@ const server = await startServer({ ...(await loadConfig({ file: "pod/conf/zoo.cf
 const address = `127.0.0.1:${server.address.port}`;
 const open = () => connect(address, { auth: [SUPERUSER] });
 const zk = await open();
+
+// A tenant with a former member in its grace period, and a removed tenant.
+const authFile = join(createTempDirectory(), "superuser");
+writeFileSync(authFile, SUPERUSER.auth);
+const tenant = (...args: string[]) => vivarium("tenant", ...args, "--server", address, "--auth-file", authFile);
+const [oldMember, newMember] = [`digest:${digestId("web:old")}`, `digest:${digestId("web:new")}`];
+await tenant("add", "web", "--path", "/teams/web", "--member", oldMember, "--znodes", "2", "--bytes", "1000");
+await tenant("set", "web", "--add-member", newMember, "--remove-member", oldMember, "--grace", "1d", "--rate", "100");
+await zk.create("/teams/web/config", "blue");
+await tenant("add", "removed");
+await tenant("remove", "removed");
 
 // Backups, exports and roles.
 await zk.create("/app", "text");
@@ -126,7 +147,8 @@ await Promise.all([barrier.run(() => {}), barrier.run(() => {})]);
 void barrier.enter();
 while ((await old.getChildren("/double")).children.length === 0);
 
-const expected = { stoppedMs: Date.now(), tickMs, firstRun, nodes: await listNodes(old, "/") };
+const contents = { queuesWithIds: ["fifo", "priority", "delay"], hasTenants: true };
+const expected = { stoppedMs: Date.now(), tickMs, ...contents, firstRun, nodes: await listNodes(old, "/") };
 writeFileSync("expected.json", `${JSON.stringify(expected, null, 1)}\n`);
 await server.stop();
 for (const file of globSync("pod/conf/*")) writeFileSync(file, readFileSync(file, "utf8").replaceAll(dataDir, "/data"));
@@ -141,6 +163,21 @@ while (newSnapshots().length === 0) await (await connect("127.0.0.1:22182")).clo
 await standalone.stop();
 const [snapshot = ""] = newSnapshots();
 cpSync(snapshot, join("snapshot/version-2", basename(snapshot)));
+
+// A standalone server with a separate log directory writes a snapshot at each stop.
+const stopped = resolve("stop-snapshots");
+const file = join(createTempDirectory(), "zoo.cfg");
+writeFileSync(file, `dataDir=${stopped}\ndataLogDir=${stopped}/datalog\nclientPort=22182\n${SETTINGS}\n`);
+for (const path of ["/first", "/second"]) {
+  const running = await startServer({ ...(await loadConfig({ file })), logger: silentLogger });
+  const client = await connect("127.0.0.1:22182");
+  await client.create(path, "x");
+  await client.close();
+  await running.stop();
+}
+
+mkdirSync("rollback");
+await storage.recordRollback(disk, "rollback", { epoch: 1, like: "expected.json" });
 
 mkdirSync("states");
 await storage.writeDigestAlarm(disk, "states", STATES.digestAlarm);

@@ -8,11 +8,14 @@ import { DataVolume } from "../commands/kubernetes/data-volume.ts";
 
 export const HOUR_MS = 3_600_000;
 export const SUPERUSER = { scheme: "digest", auth: "super:secret" };
+/** Returns the ID of a digest login, as an ACL holds it. */
+export const digestId = (login: string) =>
+  `${login.split(":")[0]}:${createHash("sha1").update(login).digest("base64")}`;
 export const SETTINGS = `initLimit=10
 syncLimit=5
 preAllocSize=0
 extendedTypesEnabled=true
-DigestAuthenticationProvider.superDigest=super:${createHash("sha1").update(SUPERUSER.auth).digest("base64")}`;
+DigestAuthenticationProvider.superDigest=${digestId(SUPERUSER.auth)}`;
 export const LIMITER = { limit: 3, perMs: 30 * HOUR_MS };
 
 /** The contents of the files that a member has only in certain states. */
@@ -44,9 +47,9 @@ export function queuesOf(zk: ZooKeeper, settings: { retryDelayMs?: number; maxAt
     kazoo: { queue: kazoo, put: (value: string) => kazoo.put(value, { priority: value === "urgent" ? 6 : 7 }) },
     priority: {
       queue: priority,
-      put: (value: string) => priority.put(value, { priority: value === "urgent" ? -8 : -7 }),
+      put: (value: string) => priority.put(value, { id: value, priority: value === "urgent" ? -8 : -7 }),
     },
-    delay: { queue: delay, put: (value: string) => delay.put(value, { delayMs: 0 }) },
+    delay: { queue: delay, put: (value: string) => delay.put(value, { id: value, delayMs: 0 }) },
     sharded: { queue: sharded, put: (value: string) => sharded.put(value) },
   };
 }
