@@ -62,7 +62,7 @@ async function rollingRestart(
   return current;
 }
 
-/** Starts an ensemble as an earlier version did. The members have the default settings after their next restart. */
+/** Starts an ensemble without a secret, as version 1.0 does. The members have the default settings after their next restart. */
 async function startWithoutSecret(): Promise<Ensemble> {
   const ensemble = new Ensemble({ settings: LONG_SESSIONS });
   for (const member of ensemble.members) {

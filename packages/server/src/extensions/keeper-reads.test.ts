@@ -1,5 +1,5 @@
-// ClickHouse Keeper's lists and its multiRead dialect. No Keeper server was available, so the expectations come from the
-// tables in docs/internals/protocol-extensions.md. Requests and replies are spelled out here, not built with our codecs.
+// ClickHouse Keeper's lists and its multiRead dialect. The expectations come from the tables in
+// docs/internals/protocol-extensions.md. Requests and replies are spelled out here, not built with our codecs.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

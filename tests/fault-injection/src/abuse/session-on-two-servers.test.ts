@@ -20,7 +20,7 @@ import type { Reply } from "@vivarium/test-support";
 import { CheckingClient, ConnectionLost } from "@vivarium/test-support/processes";
 import { createEnsemble } from "../support/create-ensemble.ts";
 
-/** The number of attempts. The bug that this test guards against crashed a server in about one round in ten. */
+/** The number of attempts. Only about one round in ten hits the race that could crash a server. */
 const ROUNDS = 20;
 const DELETES = 400;
 const SETTINGS = { tickTime: 500, preAllocSize: 0 };

@@ -1,6 +1,6 @@
 /**
- * Full simulation runs in which one session is used on several servers at once. The mutant restores a bug that such
- * runs found.
+ * Full simulation runs in which one session is used on several servers at once. The mutant shows that such runs
+ * can find a bug.
  */
 
 import { failureReport } from "../failure-report.ts";

@@ -236,7 +236,7 @@ function drawApacheRole(rng: Rng, { servers, observers, faults }: SwarmOptions):
   return rng.pick(["follower", "follower", observers === 0 ? "relayedObserver" : "observer", "observer"] as const);
 }
 
-/** Apache's sample configuration has 10. ClickHouse recommends 300, and used to recommend 30,000. */
+/** Apache's sample configuration has 10. ClickHouse recommends 300, and its older documentation 30,000. */
 const INIT_LIMITS = [10, 10, 300, 30_000];
 
 /** Adds the {@link INCIDENTS}, and the choices of an operator that go with them. */

@@ -165,7 +165,7 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-/** Snapshots everything in the log, committed or not, as Apache's server used to do when it became leader. */
+/** Snapshots everything in the log, committed or not, as older Apache servers do when they become leader. */
 async function snapshotEntireLog(cluster: SimulatedCluster, { machine }: ServerNode): Promise<void> {
   const storage = await cluster.waitFor(
     Storage.open({
