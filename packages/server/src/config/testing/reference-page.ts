@@ -53,9 +53,7 @@ const introduction = `<!-- Generated from packages/server/src/config by \`node s
 
 # Configuration reference (zoo.cfg)
 
-\`vivarium server zoo.cfg\` reads an Apache ZooKeeper configuration file unchanged. Without a file, the server listens on
-127.0.0.1:2181 and stores its data in \`./data\`.
-
+\`vivarium server zoo.cfg\` reads an Apache ZooKeeper configuration file unchanged.
 Command-line options (\`--set name=value\`, \`--port\`, \`--host\`, \`--data-dir\`) override the file, and the file overrides the defaults.`;
 
 const conventions = `## Syntax and errors
@@ -63,9 +61,8 @@ const conventions = `## Syntax and errors
 The file uses the Java Properties syntax: one \`name=value\` per line, \`#\` and \`!\` start a comment, a trailing backslash
 continues a line, and \`\\uXXXX\` is a Unicode escape. If a name occurs twice, the last value is used and the server logs a warning.
 
-All problems are reported together. An invalid value stops the server with exit code 2, and the error gives the file, line,
-name and expected format. An invalid value of one of Apache's properties only causes a warning, and the default applies, unless the
-property concerns security or unused containers, or is given with \`--set\`. An unknown name causes a warning that suggests the closest known name.
+An invalid value stops the server with exit code 2. An invalid value of one of Apache's properties only causes a warning, and the default applies, unless the
+property concerns security or unused containers, or is given with \`--set\`. An unknown name causes a warning.
 
 A mistyped protection is an error if the server would be less strict than the line asks. Examples are \`sessionRequireClientSASLAuth="true"\`,
 \`audit.enable=true # required\`, \`maxCnxns=1k\` and \`SSLQuorum=true\`. \`skipACL=true\` only causes a warning, because ACLs are then checked.
@@ -75,9 +72,7 @@ A mistyped protection is an error if the server would be less strict than the li
 These concern how the file is read. See also the [defaults that differ](compatibility.md#defaults-that-differ).
 
 - Apache silently turns an unknown name into the property \`zookeeper.<name>\`, so a misspelled name goes unnoticed.
-- Apache reads the settings marked *unprefixed* below (\`jute.maxbuffer\`, \`znode.container.*\` and others) only from the Java
-  command line. Vivarium also reads them from the file. Before you migrate, check your file for such values, which had no
-  effect in Apache.
+- Apache ignores *unprefixed* settings such as \`jute.maxbuffer\` in the file, but Vivarium applies them. Check your file for them before you migrate.
 - \`zookeeper.<name>\` in the file means \`<name>\`, and causes a warning, because Apache ignores such a line. Vivarium ignores it too
   if it would turn off a protection, as \`zookeeper.skipACL=yes\` and \`zookeeper.forceSync=no\` would.
 - In Apache, the file overrides a Java property on the command line. In Vivarium, \`--set\` overrides the file.
@@ -87,16 +82,15 @@ These concern how the file is read. See also the [defaults that differ](compatib
 
 ## How to read the tables
 
-Vivarium accepts every setting both in the file and with \`--set\`. The column *Where* matters only if you also run Apache ZooKeeper:
+Vivarium accepts every setting both in the file and with \`--set\`. The column *Where* says where Apache ZooKeeper reads it:
 
-| Where | Apache reads the setting from |
-|--|--|
-| file | zoo.cfg only |
-| property | The Java property \`zookeeper.<name>\`, or \`<name>\` in zoo.cfg |
-| both | A zoo.cfg key that is also a Java property |
-| unprefixed | A Java property without the \`zookeeper.\` prefix |
-| Vivarium only | Nowhere. The description ends with the situation in which to change the setting. Otherwise, keep its default |
+- **file:** zoo.cfg only.
+- **property:** the Java property \`zookeeper.<name>\`, or \`<name>\` in zoo.cfg.
+- **both:** a zoo.cfg key that is also a Java property.
+- **unprefixed:** a Java property without the \`zookeeper.\` prefix.
+- **Vivarium:** Apache lacks the setting. Keep its default, except in the situation with which its description ends.
 
+A number is an integer unless its type says otherwise.
 A setting that is marked *experimental* can change or be removed in a minor release. All others are [stable](versioning.md).`;
 
 const formLabels = {
@@ -110,42 +104,55 @@ const formLabels = {
 const namesOf = ({ name, aliases = [] }: Setting): string =>
   [name, ...aliases].map((alias) => `\`${alias}\``).join(", ");
 
-function row(setting: Setting): string {
-  const defaultCell =
-    setting.default === undefined ? "" : setting.default === "" ? "(empty)" : `\`${setting.default}\``;
-  const mark = setting.isExperimental ? " *(experimental)*" : "";
-  const where = isOwn(setting) ? "Vivarium only" : formLabels[setting.form];
-  return `| ${namesOf(setting)}${mark} | ${cell(setting.kind.label)} | ${defaultCell} | ${where} | ${cell(description(setting))} |`;
+/** A setting's default, followed by its type or unit unless the default shows it. */
+function defaultOf({ default: value, kind: { label } }: Setting): string {
+  const type = label.replace(/^integer, /, "");
+  if (value === undefined) return `(${type})`;
+  if (value === "") return `empty (${type})`;
+  return label === "true or false" || label === "integer" ? `\`${value}\`` : `\`${value}\` (${type})`;
 }
+
+/** The cells that follow a setting's name. */
+function cellsOf(setting: Setting): string {
+  const where = isOwn(setting) ? "Vivarium" : formLabels[setting.form];
+  return `${cell(defaultOf(setting))} | ${where} | ${cell(description(setting))}`;
+}
+
+const labelOf = (setting: Setting): string => `${namesOf(setting)}${setting.isExperimental ? " *(experimental)*" : ""}`;
 
 /** Whether the row of an `ssl.quorum.` setting would only repeat that of the `ssl.` setting. */
 function repeatsClientSetting(setting: Setting): boolean {
   if (!setting.name.startsWith("ssl.quorum.")) return false;
-  const clientRow = row(setting).replaceAll("ssl.quorum.", "ssl.");
-  return allSettings.some((other) => row(other) === clientRow);
+  const rowOf = (each: Setting): string => `${labelOf(each)} ${cellsOf(each)}`;
+  const clientRow = rowOf(setting).replaceAll("ssl.quorum.", "ssl.");
+  return allSettings.some((other) => rowOf(other) === clientRow);
 }
 
+/** Lists the settings of an area. Those that differ only in their names share a row. */
 function section(heading: string, settings: readonly Setting[]): string {
   const repeated = settings.filter(repeatsClientSetting);
-  const rows = settings.filter((setting) => !repeated.includes(setting)).map(row);
-  const table = `${heading}\n\n| Name | Value | Default | Where | Meaning |\n|--|--|--|--|--|\n${rows.join("\n")}`;
+  const listed = settings.filter((setting) => !repeated.includes(setting));
+  const rows = [...Map.groupBy(listed, cellsOf)].map(
+    ([cells, alike]) => `| ${alike.map(labelOf).join(", ")} | ${cells} |`,
+  );
+  const table = `${heading}\n\n| Name | Default (type) | Where | Meaning |\n|--|--|--|--|\n${rows.join("\n")}`;
   if (repeated.length === 0) return table;
   const lead = "These settings have the same values, defaults and meanings as [those for clients](#tls-for-clients):";
   return `${table}\n\n${lead}\n${repeated.map(namesOf).join(", ")}.`;
 }
 
-/** Lists settings whose values have no effect. Those with the same explanation share a row. */
+/** Lists settings whose values have no effect. Those with the same explanation share a line. */
 function ineffectiveSection(heading: string, settings: readonly Setting[]): string {
   const rows = [...new Set(settings.map(description))].map((text) => {
     const names = settings.filter((setting) => description(setting) === text).map(namesOf);
-    return `| ${names.join(", ")} | ${cell(text)} |`;
+    return `- ${names.join(", ")}: ${text}`;
   });
-  return `${heading}\n\n| Name | Meaning |\n|--|--|\n${rows.join("\n")}`;
+  return `${heading}\n\n${rows.join("\n")}`;
 }
 
 function mostUsefulSection(): string {
-  const rows = mostUsefulSettings.map(([name, purpose]) => `| [\`${name}\`](#${anchorOf(name)}) | ${purpose} |`);
-  return `## The most useful settings\n\nMost deployments need few settings besides these.\n\n| Name | Purpose |\n|--|--|\n${rows.join("\n")}`;
+  const rows = mostUsefulSettings.map(([name, purpose]) => `- [\`${name}\`](#${anchorOf(name)}): ${purpose}`);
+  return `## The most useful settings\n\n${rows.join("\n")}`;
 }
 
 /** The anchor of the section that describes a setting or a key pattern. */

@@ -5,7 +5,7 @@ import { unsupportedMetrics } from "./unsupported-metrics.ts";
 /** Renders the metric definitions as docs/reference/metrics.md. */
 export function metricsPage(): string {
   const sections = Object.entries(metricDefinitions).map(([title, rows]) =>
-    [`## ${title}`, "", "| Name | Kind | Unit | Description |", "|---|---|---|---|", ...lines(rows)].join("\n"),
+    [`## ${title}`, "", "| Name | Kind (unit) | Description |", "|---|---|---|", ...lines(rows)].join("\n"),
   );
   const missing = unsupportedMetrics.map(
     ({ reason, names }) => `| ${names.map((name) => `\`${name}\``).join(" ")} | ${reason} |`,
@@ -41,7 +41,10 @@ function line(names: readonly string[], description: MetricDefinition["descripti
   const { kind, unit, help, keyedBy } = description;
   const by = keyedBy === undefined ? "" : ` by ${keyedBy}`;
   const detail = description.kind === "summary" && description.isDetailed ? ", detailed" : "";
-  return `| ${names.map((name) => `\`${name}\``).join(", ")} | ${kind}${by}${detail} | ${unit} | ${help} |`;
+  // "Connections refused by a limit" and `watch_bytes` need no unit.
+  const isUnitEvident = help.toLowerCase().startsWith(`${unit} `) || names.every((name) => name.endsWith(`_${unit}`));
+  const inUnit = unit === "" || isUnitEvident ? "" : ` (${unit})`;
+  return `| ${names.map((name) => `\`${name}\``).join(", ")} | ${kind}${by}${detail}${inUnit} | ${help} |`;
 }
 
 const introduction = `<!-- Generated from packages/server/src/metric-tables by \`node scripts/docs/metrics-page.ts\`. Edit the tables there. -->
@@ -56,7 +59,7 @@ Metrics that Apache ZooKeeper also has keep their names, kinds and units. Some o
 
 ## Counters, gauges and summaries
 
-A gauge is a current value. A counter increases until the server restarts or receives \`srst\`. \`mntr\` prints a summary with the prefixes \`avg_\`,
+The unit follows the kind, unless the name ends with it or the description starts with it. A gauge is a current value. A counter increases until the server restarts or receives \`srst\`. \`mntr\` prints a summary with the prefixes \`avg_\`,
 \`min_\`, \`max_\`, \`cnt_\` and \`sum_\`. A detailed summary also has \`p50_\`, \`p95_\`, \`p99_\` and \`p999_\`. Quantiles are
 whole numbers, and are accurate to 3%. A per-server or per-namespace metric has the server ID or
 namespace in its name, as in \`avg_2_ack_latency\`.
@@ -72,10 +75,10 @@ const prometheusOnly = `## Prometheus only
 
 These metrics are not in \`mntr\`, \`monitor\` or the OpenTelemetry export.
 
-| Name | Kind | Unit | Description |
-|---|---|---|---|
-| \`disk_free_bytes\` | gauge by directory | bytes | Space that the server can still use for \`dataDir\` and for \`dataLogDir\`. |
-| \`disk_size_bytes\` | gauge by directory | bytes | Size of the file system that holds the directory. |
+| Name | Kind | Description |
+|---|---|---|
+| \`disk_free_bytes\` | gauge by directory | Space that the server can still use for \`dataDir\` and for \`dataLogDir\`. |
+| \`disk_size_bytes\` | gauge by directory | Size of the file system that holds the directory. |
 
 Unless \`metricsProvider.exportJvmInfo\` is false, the endpoint also has the \`process_\` and \`nodejs_\` metrics of \`prom-client\`, and
 [equivalents of the \`jvm_\` metrics](../operations/monitoring.md#jvm-metrics).`;
