@@ -1,4 +1,4 @@
-// Formats the results table for the terminal and for docs/reference/powered-by.md, which shows the latest result of each cell.
+// Formats the results: in full for the terminal, and as one row per system for docs/reference/powered-by.md.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,10 +15,13 @@ import { columns, setups } from "./setups.mjs";
  */
 export const keyOf = ({ name, version }, scenario, column) => `${name} ${version} ${scenario} ${column}`;
 
+/** Whether any setup runs the scenario for that column. */
+const applies = (scenario, column) => setups.some(({ runs }) => runs[scenario] === column);
+
 /** @param {Results} results */
 export function tableOf(systems, results) {
   const cell = (system, scenario, column) => {
-    if (!setups.some(({ runs }) => runs[scenario] === column)) return "-";
+    if (!applies(scenario, column)) return "-";
     const result = results[keyOf(system, scenario, column)];
     if (result === undefined) return "not run";
     return `${result.failure === undefined ? "passed" : "FAILED after"} ${result.passed}`;
@@ -31,6 +34,33 @@ export function tableOf(systems, results) {
       ...Object.keys(columns).map((column) => cell(system, scenario, column)),
     ]),
   );
+  return markdownTable(head, rows);
+}
+
+/**
+ * Returns a table with one row per system. Its result is "passed", or names each cell that failed or was not run.
+ * @param {Results} results
+ */
+function summaryOf(systems, results) {
+  const problemsOf = (system) =>
+    Object.keys(scenarios).flatMap((scenario) =>
+      Object.entries(columns).flatMap(([column, title]) => {
+        if (!applies(scenario, column)) return [];
+        const result = results[keyOf(system, scenario, column)];
+        if (result === undefined) return [`not run: ${scenario} (${title})`];
+        return result.failure === undefined ? [] : [`FAILED: ${scenario} (${title})`];
+      }),
+    );
+  const rows = systems.map((system) => [
+    `${system.title} ${system.version}`,
+    system.about,
+    system.security.about,
+    problemsOf(system).join("; ") || "passed",
+  ]);
+  return markdownTable(["System", "Operations", "Security", "Latest result"], rows);
+}
+
+function markdownTable(head, rows) {
   const widths = head.map((_, at) => Math.max(...[head, ...rows].map((row) => row[at].length)));
   const line = (row) => `| ${row.map((text, at) => text.padEnd(widths[at])).join(" | ")} |`;
   return [head, widths.map((width) => "-".repeat(width)), ...rows].map(line).join("\n");
@@ -48,5 +78,5 @@ export function writeDocs(systems, results) {
   ];
   const mergedResults = { ...JSON.parse(readFileSync(file, "utf8")), ...results };
   writeFileSync(file, `${JSON.stringify(mergedResults, null, 2)}\n`);
-  writeFileSync(page, replaceBetweenMarks(readFileSync(page, "utf8"), tableOf(systems, mergedResults), "systems"));
+  writeFileSync(page, replaceBetweenMarks(readFileSync(page, "utf8"), summaryOf(systems, mergedResults), "systems"));
 }
