@@ -2,6 +2,19 @@
  * Types for bytes that are valid only during the current call, because their owner then reuses the memory. They are
  * narrower views of the ordinary classes, so they cost nothing at run time.
  *
+ * To keep the bytes, copy them with `copyOf`, `copyOfPacket` or the reader's `buffer()`. TypeScript has no lifetimes,
+ * so the types do not prevent these mistakes:
+ *
+ * - Keeping bytes under a borrowed type: in a closure, across an `await`, or in a generic container. `WriteRequest`
+ *   and `WriteOp` are borrowed types too.
+ * - Use after a call that frees the buffer. Closing a connection frees its frame, even in the call that borrowed it.
+ * - Omitting `keep` on a frame buffer or byte queue before `onData` returns.
+ * - Declaring `Uint8Array` in a method that implements an interface with a borrowed parameter. TypeScript compares
+ *   the parameters of methods in both directions.
+ * - Keeping bytes in code that does not use the types, such as the handshakes between servers and an incoming
+ *   snapshot. `Connection.onData` passes a `Uint8Array`, so with `zeroCopyReads` its handler should declare
+ *   `BorrowedBytes`.
+ *
  * @see docs/internals/memory.md
  */
 import type { BorrowedBytes } from "./borrowed-bytes.ts";
