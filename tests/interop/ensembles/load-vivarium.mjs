@@ -1,11 +1,13 @@
-// The load generator for @vivarium/client. Arguments: servers, root path, session timeout in ms.
-// load.mjs describes the protocol.
+// The load generator for @vivarium/client. Arguments: servers, root path, session timeout in ms, and optionally
+// the URL of another release of the client. load.mjs describes the protocol.
 
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CreateMode, connect, NodeExistsError, RequestError } from "../../../packages/client/src/index.ts";
 
-const [servers, root, timeoutMs] = process.argv.slice(2);
+const [servers, root, timeoutMs, clientUrl] = process.argv.slice(2);
+/** @type {typeof import("@vivarium/client")} */
+const client = await (clientUrl ? import(clientUrl) : import("../../../packages/client/src/index.ts"));
+const { CreateMode, connect, NodeExistsError, RequestError } = client;
 const print = (line) => process.stdout.write(`${line}\n`);
 let paused = false;
 let ended = false;

@@ -15,16 +15,21 @@ import { until } from "@vivarium/test-support/processes";
 import { clients } from "../clients.mjs";
 import { javaArgs } from "../lib/src/apache.ts";
 import { cached, interopDir } from "../lib/src/paths.ts";
+import { previousClientUrl } from "./previous-release.mjs";
 
 const here = join(interopDir, "ensembles");
 const programs = {
   vivarium: async (args) => [process.execPath, [join(here, "load-vivarium.mjs"), ...args]],
+  "previous-vivarium": (args) => programs.vivarium([...args, previousClientUrl()]),
   kazoo: async (args) => [join(cached("kazoo"), "bin", "python"), [join(here, "load-kazoo.py"), ...args]],
   java: async (args) => [
     "java",
     await javaArgs("EnsembleLoad", args, { logLevel: "off", extraClasspath: [cached("java", "classes")] }),
   ],
 };
+
+/** The generators that run unless a scenario names others. */
+export const DEFAULT_LOADS = ["vivarium", "kazoo", "java"];
 
 /** Fetches and builds the dependencies of the load generators. */
 export async function prepareLoad() {
@@ -136,7 +141,7 @@ export class Load {
    *   connect string
    * @param {number} sessionTimeoutMs the timeout that the generators ask for. They also use it to detect a silent server.
    */
-  static async start(servers, mayBeUnsynced, names = Object.keys(programs), sessionTimeoutMs = 20_000) {
+  static async start(servers, mayBeUnsynced, names = DEFAULT_LOADS, sessionTimeoutMs = 20_000) {
     const load = new Load();
     for (const [name, connectString = servers] of names.map((entry) => [entry].flat())) {
       const [file, args] = await programs[name]([connectString, `/load/${name}`, String(sessionTimeoutMs)]);
