@@ -90,7 +90,7 @@ Vivarium accepts every setting both in the file and with \`--set\`. The column *
 - **unprefixed:** a Java property without the \`zookeeper.\` prefix.
 - **Vivarium:** Apache lacks the setting. Keep its default, except in the situation with which its description ends.
 
-A number is an integer unless its type says otherwise.
+Commas separate settings that share a description. Names joined by "or" mean the same setting. A number is an integer unless its type says otherwise.
 A setting that is marked *experimental* can change or be removed in a minor release. All others are [stable](versioning.md).`;
 
 const formLabels = {
@@ -102,7 +102,7 @@ const formLabels = {
 } as const;
 
 const namesOf = ({ name, aliases = [] }: Setting): string =>
-  [name, ...aliases].map((alias) => `\`${alias}\``).join(", ");
+  [name, ...aliases].map((alias) => `\`${alias}\``).join(" or ");
 
 /** A setting's default, followed by its type or unit unless the default shows it. */
 function defaultOf({ default: value, kind: { label } }: Setting): string {
