@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { CreateMode } from "@vivarium/client";
-import { openStream, outcomesOf, type Request, summarizePackets } from "@vivarium/test-support";
+import { openStream, outcomesOf, type Reply, type Request, summarizePackets } from "@vivarium/test-support";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { letsCommit, replaceLeader, SETTLE_MS } from "./leader-change.ts";
 import {
@@ -24,7 +24,10 @@ import type { Mutant, Scenario } from "./scenario.ts";
 async function staleStreamOn(serverId: number, settings: readonly string[] = []) {
   const { cluster, member } = await openWith(serverId, settings);
   const client = await cluster.rawSession(member);
-  const { zxid: anchor } = await client.call(openStream());
+  // Through an observer master, the reply can take longer than `call` waits.
+  client.send(openStream());
+  await cluster.until("the stream is open", () => client.replies.length > 0);
+  const anchor = (client.replies[0] as Reply).zxid;
   client.take();
   await replaceLeader(cluster);
   assert.ok(!client.isClosed, "the connection continues");
