@@ -79,7 +79,7 @@ async function checkWithNewSession(options: ExamineOptions, { mayRetry }: { mayR
   const refused = servers.filter((server) => server.refused.length > 0);
   const notes = refused.map(
     (server) =>
-      `${server.name} does not allow ${server.refused.join(", ")}. Add them to 4lw.commands.whitelist to enable more checks.`,
+      `${server.name} does not allow ${server.refused.join(", ")}, so some checks were skipped. To run them, extend 4lw.commands.whitelist, but note that cons and dump show sessions and paths to every client.`,
   );
   for (const { name, restricted = [] } of servers) {
     if (restricted.length === 0) continue;
