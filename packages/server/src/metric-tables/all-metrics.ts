@@ -28,7 +28,7 @@ export const metricDefinitions: Readonly<Record<string, readonly MetricDefinitio
   "Znodes and digests": treeMetrics,
   Watches: watchMetrics,
   Quotas: quotaMetrics,
-  Tenants: tenantMetrics,
+  "Usage by tenant": tenantMetrics,
   "Fsync, snapshots and archiving": storageMetrics,
   "Process memory and file descriptors": processMetrics,
   "CPU and threads": cpuMetrics,
