@@ -35,7 +35,9 @@ const vivariumShell = (address) => ({
 
 /** Types all lines into a shell on a fresh server. Returns the output of each line, by stream. */
 async function type(shellOf, serverName) {
-  await using server = await servers[serverName]({ config: { tickTime: 500 }, properties: everythingProperties });
+  // Without enforceQuota, only our shell warns about a hard limit.
+  const properties = { ...everythingProperties, "zookeeper.enforceQuota": true };
+  await using server = await servers[serverName]({ config: { tickTime: 500 }, properties });
   const { file, args } = await shellOf(server.hostPort);
   const input = lines.map(([line]) => `${line}\n${MARK.typed}`).join("");
   const { stdout, stderr } = await run(file, args, { input, timeoutMs: 120_000 });
