@@ -26,6 +26,8 @@ export interface TrafficMonitor {
    * @returns the read function to use during the term
    */
   beginTerm(host: TrafficHost): Read;
+  /** Called before the tree of the last term is replaced, so that the monitor does not keep it in memory. */
+  releaseTree(): void;
   /** Records the trace context of the next request, which has this xid. */
   traced(connection: ClientConnection, xid: number, traceParent: string): void;
   /** Called before a request is executed. `reader` is at the start of the body and must be left there. */

@@ -102,6 +102,10 @@ export class Traffic implements TrafficMonitor {
     return this.#namespaces?.wrapRead(host.read) ?? host.read;
   }
 
+  releaseTree(): void {
+    this.#namespaces = undefined;
+  }
+
   traced(connection: ClientConnection, xid: number, traceParent: string): void {
     this.#spans?.traced(connection, xid, traceParent);
   }

@@ -8,7 +8,8 @@ export class KillableNetwork implements Network {
   readonly #network: Network;
   readonly #resolve: (host: string, port: number) => string;
   readonly #listeners = new Set<Listener>();
-  readonly #connections = new Set<Connection>();
+  /** Weak, because the callbacks of a closed connection would keep a past term in memory. */
+  readonly #connections = new Set<WeakRef<Connection>>();
   #isKilled = false;
 
   /** @param resolve returns the IP address of a host name, and any other host unchanged */
@@ -19,7 +20,7 @@ export class KillableNetwork implements Network {
 
   async listen(options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener> {
     const listener = await this.#network.listen(options, (connection) => {
-      this.#connections.add(connection);
+      this.#connections.add(new WeakRef(connection));
       onConnection(connection);
     });
     this.#listeners.add(listener);
@@ -29,13 +30,15 @@ export class KillableNetwork implements Network {
   connect(options: ConnectOptions): Connection {
     const connection = this.#network.connect({ ...options, host: this.#resolve(options.host, options.port) });
     if (this.#isKilled) connection.destroy();
-    this.#connections.add(connection);
+    this.#connections.add(new WeakRef(connection));
     return connection;
   }
 
   async end(): Promise<void> {
     this.#isKilled = true;
-    for (const connection of this.#connections) {
+    for (const reference of this.#connections) {
+      const connection = reference.deref();
+      if (connection === undefined) continue;
       connection.onConnect = connection.onData = connection.onDrain = connection.onEnd = connection.onClose = () => {};
       connection.destroy();
     }

@@ -210,7 +210,9 @@ export class Member {
     // The in-memory network has no TLS.
     const environment = { ...serverProcess, ...files, random, onApplied, handshakes: plainHandshakes };
     const starting = startServer({ config, logger: this.logs.logger, environment });
-    if (config.authProviders.length > 0 || config.rateRules.length > 0) await untilSettledInRealTime(clock, starting);
+    const importsModules =
+      config.authProviders.length > 0 || config.rateRules.length > 0 || config.namespaceMetricsEnabled;
+    if (importsModules) await untilSettledInRealTime(clock, starting);
     const peer = await clock.runUntil(starting);
     assert.ok(peer instanceof QuorumPeer);
     this.#process = { ...serverProcess, peer };
