@@ -46,8 +46,8 @@ Compares Vivarium with Apache ZooKeeper on this machine. Takes about two hours o
   --compare COMMIT   Compare this checkout with another commit, or a built checkout, instead of Apache ZooKeeper
   --profile DIR      Write a CPU profile of each server of this checkout to DIR; this slows the servers down
   --write-docs       Write the tables, plots and raw results to README.md, docs/ and benchmarks/results.md
-  --from FILE,...    Use these raw results instead of measuring; a suite in a later file replaces the earlier results.
-                     With --only, measure those suites and take the others from the files
+  --from FILE,...    Use these raw results instead of measuring. They must be parts of one run: the same commit, machine
+                     and options. A suite in a later file replaces the earlier results
 
 Suites:
 ${suites.map(({ name, about }) => `  ${name.padEnd(24)} ${about}`).join("\n")}

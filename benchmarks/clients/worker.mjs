@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { PerformanceObserver, performance } from "node:perf_hooks";
 import process from "node:process";
 import { pathToFileURL } from "node:url";
+import { hasStoppedRising, rateOfOneSecond, SPAN_SECONDS } from "../src/comparison/steady-rate.ts";
 
 const [name, server, opsText] = process.argv.slice(2);
 const ops = Number(opsText);
@@ -51,6 +52,12 @@ const pipelined = async (op, count) => {
   for (let done = 0; done < count; done += 500) await Promise.all(Array.from({ length: 500 }, op));
 };
 
+/** Repeats the step until its rate stops rising. */
+async function warmUp(step) {
+  const rates = [];
+  while (!hasStoppedRising(rates, SPAN_SECONDS)) rates.push(await rateOfOneSecond(step));
+}
+
 let collections = 0;
 new PerformanceObserver((list) => {
   collections += list.getEntries().length;
@@ -84,7 +91,7 @@ const rows = [
 ];
 const results = [];
 for (const { row, run, op, count } of rows) {
-  await run(op, Math.max(500, count / 5));
+  await warmUp(() => run(op, 500));
   const cpuBefore = process.cpuUsage();
   const startedMs = performance.now();
   await run(op, count);

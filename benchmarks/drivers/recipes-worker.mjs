@@ -4,10 +4,13 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { hasStoppedRising, SPAN_SECONDS } from "../src/comparison/steady-rate.ts";
 
 const [checkout, address, task] = process.argv.slice(2);
 const [seconds, concurrency, batch, backlog] = process.argv.slice(5).map(Number);
+/** The warm-up of the shared counter, whose rate depends on round trips only. */
 const WARM_UP_SECONDS = 3;
+const MAX_WARM_UP_MS = 40_000;
 const COUNTING_CLIENTS = 3;
 const DAY_MS = 86_400_000;
 
@@ -122,6 +125,13 @@ async function perSecond(forSeconds, [operations, step]) {
   return (operations * 1000) / tookMs.sort((a, b) => a - b)[Math.floor(tookMs.length / 2)];
 }
 
+/** Runs steps until their rate stops rising. */
+async function warmUp(step) {
+  const endMs = performance.now() + MAX_WARM_UP_MS;
+  const rates = [];
+  while (!hasStoppedRising(rates, SPAN_SECONDS) && performance.now() < endMs) rates.push(await perSecond(1, step));
+}
+
 /** Lets several clients increment one counter without a pause, and returns the rate of the slowest. */
 async function slowestPerSecond() {
   const counters = await times(COUNTING_CLIENTS, async () => new AtomicLong(await connect(address), "/recipes/count"));
@@ -169,7 +179,7 @@ else if (task === "largeCache") console.log(JSON.stringify(await startCache("/la
 else if (task === "sharedCount") console.log(JSON.stringify({ perSecond: await slowestPerSecond() }));
 else {
   const step = await steps[task]();
-  await perSecond(WARM_UP_SECONDS, step);
+  await warmUp(step);
   console.log(JSON.stringify({ perSecond: await perSecond(seconds, step) }));
 }
 process.exit();

@@ -1,5 +1,5 @@
 // The server benchmark: plans the runs, shows progress, prints the tables, saves the raw results and updates the docs.
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { join, resolve } from "node:path";
 import process from "node:process";
@@ -9,16 +9,19 @@ import {
   buildZkload,
   suites as builtInSuites,
   columnNames,
-  combineRuns,
+  commandOf,
   comparePaired,
-  describeRuns,
+  describeRun,
   drawPlot,
   failoverSuites,
   headlineSection,
   incidentTable,
+  isHeadline,
+  joinParts,
+  listCaveats,
   originWithCaveats,
   pairedSetups,
-  parseRuns,
+  parseResults,
   plots,
   projectionTable,
   ResultsCollector,
@@ -26,9 +29,7 @@ import {
   reasonsSection,
   replaceBetweenMarks,
   resultsText,
-  rowsOfRuns,
   runSuites,
-  runsText,
   scales,
   stallReader,
   table,
@@ -46,6 +47,7 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.e
 
 const cache = join(root, ".cache", "bench");
 const docs = join(root, "docs");
+const NOT_MEASURED = "The published run does not include these suites.";
 
 /** @returns {never} */
 function exitWithUsageError(message) {
@@ -56,24 +58,29 @@ function exitWithUsageError(message) {
 /** @param {import("../run.mjs").Options} values The options of benchmarks/run.mjs. */
 export async function benchServers(values) {
   if (values.earlier !== undefined) exitWithUsageError("--earlier needs --paired. Otherwise, use --compare.");
-  const runs = await collectRuns(values);
-  const isComparison = runs.some(({ names }) => names.baseline !== undefined && !names.baseline.startsWith("Apache "));
-  if (isComparison && runs.length > 1)
-    exitWithUsageError("the results of --compare cannot be combined with other runs.");
-  const results = isComparison ? comparison(runs[0]) : sideBySide(runs);
-  const parts = [results, incidentTable(runs, failoverSuites), describeRuns(runs), remarks(runs)];
-  console.log(`\n${parts.filter(Boolean).join("\n\n")}`);
+  const results = await collectResults(values);
+  const { commit, names } = results;
+  const isComparison = names.baseline !== undefined && !names.baseline.startsWith("Apache ");
+  const columns = { ...columnNames(results), ...(isComparison && { candidate: commit }) };
+  const tables = [otherTable(allRows(results), columns), incidentTable(results, failoverSuites)];
+  console.log(`\n${[...tables, describeRun(results), listCaveats(results)].filter(Boolean).join("\n\n")}`);
   if (!values["write-docs"]) return;
   if (isComparison)
     exitWithUsageError("--write-docs only applies to a comparison with Apache ZooKeeper; nothing was written.");
-  writeDocs(runs);
+  writeDocs(results);
 }
 
-/** Returns the runs of `--from`, a new run, or both if `--only` names the suites to measure again. */
-async function collectRuns(values) {
-  if (values.from === undefined) return [await measure(values)];
-  const saved = values.from.split(",").flatMap(readRuns);
-  return combineRuns(values.only === undefined ? saved : [...saved, await measure(values)]);
+/** Returns the parts of `--from` as one run, or measures a new run. */
+async function collectResults(values) {
+  if (values.from !== undefined && values.only !== undefined)
+    exitWithUsageError("--from and --only cannot be combined. Measure the suites first, and add their file to --from.");
+  const files = values.from?.split(",") ?? [await measure(values)];
+  const parts = files.map(readResults);
+  try {
+    return joinParts(parts);
+  } catch (error) {
+    return exitWithUsageError(error.message);
+  }
 }
 
 /** @param {import("../run.mjs").Options} values The options of benchmarks/run.mjs. */
@@ -87,9 +94,9 @@ export async function benchPaired({ earlier, compare, only, rounds = "5" }) {
   console.log(`\n${await comparePaired({ targets, rounds: Number(rounds), setups, zkload, onProgress: console.log })}`);
 }
 
-function readRuns(file) {
+function readResults(file) {
   try {
-    return parseRuns(readFileSync(file, "utf8"));
+    return parseResults(readFileSync(file, "utf8"));
   } catch (error) {
     return exitWithUsageError(`failed to read ${file}: ${error.message}`);
   }
@@ -123,6 +130,7 @@ async function selectTargets(selectedSuites, values) {
   }
 }
 
+/** Runs the suites, and returns the file of their raw results. */
 async function measure(values) {
   const scale = scaleOf(values);
   const selectedSuites = selectSuites(values.only);
@@ -154,7 +162,7 @@ async function measure(values) {
   const raw = join(cache, `${about.date.replace(/[:.]/g, "-")}.json`);
   writeFileSync(raw, resultsText(collector.results));
   console.log(`\nRaw results: ${raw}`);
-  return collector.results;
+  return raw;
 }
 
 function scaleOf({
@@ -225,61 +233,40 @@ function otherTable(rows, names) {
   return others.length === 0 ? "" : table(others, names);
 }
 
-const sideBySide = (runs) => otherTable(rowsOfRuns(runs, allRows), columnNames(runs));
-
-const comparison = (results) =>
-  otherTable(allRows(results), { candidate: results.commit, baseline: results.names.baseline });
-
-/** Lists the caveats. One that several suites share appears once. */
-const remarks = (runs) =>
-  [...new Set(runs.flatMap((results) => results.remarks.map(({ text }) => `- ${text}`)))].join("\n");
-const runsWithCaveats = (runs) => [describeRuns(runs), remarks(runs)].filter(Boolean).join("\n\nCaveats:\n\n");
-
-/** Draws each plot from the last run that has data for it, and returns the Markdown that shows the plots. */
-function writePlots(runs) {
+/** Draws each plot for which the run has data, and returns the Markdown that shows the plots. */
+function writePlots(results) {
   return plots.flatMap((plot) => {
-    const svg = runs.map((results) => drawPlot(plot, results)).findLast((drawn) => drawn !== undefined);
+    const svg = drawPlot(plot, results);
     if (svg === undefined) return [];
     writeFileSync(join(docs, "bench", `${plot.name}.svg`), svg);
     return [`![${plot.title}](../bench/${plot.name}.svg)`];
   });
 }
 
-/** Formats rows that all compare Vivarium with etcd. The column heading names the version, so the cells do not. */
-function etcdTable(rows) {
-  if (rows.length === 0) return "The published runs do not include this suite.";
-  const cells = rows.map((row) => ({ ...row, peer: { spread: row.peer.spread } }));
-  return table(cells, { candidate: "Vivarium", baseline: rows[0].peer.name });
-}
-
-function writeDocs(runs) {
-  mkdirSync(join(docs, "bench"), { recursive: true });
+/** Replaces all published results with those of the run. Only the README repeats a row. */
+function writeDocs(results) {
+  rmSync(join(docs, "bench"), { recursive: true, force: true });
+  mkdirSync(join(docs, "bench"));
+  writeFileSync(join(docs, "bench", "latest.json"), resultsText(results));
   // The CPU times of the longest turns are diagnostics, which only latest.json has.
-  const others = rowsOfRuns(runs, allRows).filter(({ key }) => !key.startsWith("turn."));
-  const isEtcd = (row) => row.peer?.role === "etcd";
+  const details = allRows(results).filter((row) => !row.key.startsWith("turn.") && !isHeadline(row));
   const isCapacity = ({ key }) => key.startsWith("capacity.") || key.startsWith("crowd.");
-  const incidents = incidentTable(runs, failoverSuites) || "The published runs do not include the incidents.";
-  const incidentKeys = runs.flatMap(({ metrics }) => Object.keys(metrics)).filter(isIncident);
-  writeSections(join(root, "README.md"), { reasons: reasonsSection(runs, "docs/"), headline: readmeSection(runs) });
-  writeSections(join(docs, "index.md"), { reasons: reasonsSection(runs, "") });
+  const tableOf = (rows) => otherTable(rows, columnNames(results)) || NOT_MEASURED;
+  const incidents = incidentTable(results, failoverSuites);
+  const incidentKeys = Object.keys(results.metrics).filter(isIncident);
+  const run = `${describeRun(results)}\n\n\`\`\`sh\n${commandOf(results)}\n\`\`\``;
+  writeSections(join(root, "README.md"), { reasons: reasonsSection(results), headline: readmeSection(results) });
   writeSections(join(docs, "reference", "performance.md"), {
-    headline: headlineSection(runs),
-    incidents: `${incidents}\n\n${originWithCaveats(runs, incidentKeys)}`,
-    plots: writePlots(runs).join("\n\n"),
+    headline: headlineSection(results),
+    incidents: incidents === "" ? NOT_MEASURED : `${incidents}\n\n${originWithCaveats(results, incidentKeys)}`,
+    plots: writePlots(results).join("\n\n"),
   });
   writeSections(join(root, "benchmarks", "results.md"), {
-    runs: runsWithCaveats(runs),
-    projection: projectionTable(runs),
-    incidents,
-    capacity:
-      otherTable(others.filter(isCapacity), columnNames(runs)) || "The published runs do not include these suites.",
-    etcd: etcdTable(others.filter(isEtcd)),
-    others: otherTable(
-      others.filter((row) => !isEtcd(row) && !isCapacity(row)),
-      columnNames(runs),
-    ),
+    run: [run, listCaveats(results)].filter(Boolean).join("\n\nCaveats:\n\n"),
+    projection: projectionTable(results),
+    capacity: tableOf(details.filter(isCapacity)),
+    others: tableOf(details.filter((row) => !isCapacity(row))),
   });
-  writeFileSync(join(docs, "bench", "latest.json"), runsText(runs));
   console.log(`wrote ${join(docs, "bench")}`);
 }
 

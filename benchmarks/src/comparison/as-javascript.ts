@@ -8,6 +8,15 @@ import { buildSync } from "esbuild";
 export function asJavaScript(name: string): string {
   const outfile = join(import.meta.dirname, "../../../.cache/bench", `${name}.mjs`);
   const entryPoints = [join(import.meta.dirname, `${name}.ts`)];
-  buildSync({ entryPoints, outfile, bundle: true, packages: "external", platform: "node", format: "esm" });
+  // esbuild would warn at each call that it does not know the target of tsconfig.json.
+  buildSync({
+    entryPoints,
+    outfile,
+    logLevel: "error",
+    bundle: true,
+    packages: "external",
+    platform: "node",
+    format: "esm",
+  });
   return outfile;
 }

@@ -2,29 +2,28 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { againstBaseline, REASONS, readmeSection, reasonsSection } from "./headline.ts";
-import { parseRuns } from "./runs.ts";
+import { parseResults } from "./results.ts";
 
 const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8");
-const runs = parseRuns(read("docs/bench/latest.json"));
+const results = parseResults(read("docs/bench/latest.json"));
 
 /** Returns the published medians of Vivarium and of Apache ZooKeeper. */
 function mediansOf(key: string): [vivarium: number, apache: number] {
-  const row = againstBaseline(runs, key);
+  const row = againstBaseline(results, key);
   assert.ok(row?.peer, `the published results do not compare ${key}`);
   return [row.candidate.median, row.peer.spread.median];
 }
 
 function winnerOf(key: string): string {
   const [vivarium, apache] = mediansOf(key);
-  const isMoreBetter = runs.some(({ metrics }) => metrics[key]?.better === "more");
+  const isMoreBetter = results.metrics[key]?.better === "more";
   if (vivarium === apache) return "neither";
   return vivarium > apache === isMoreBetter ? "Vivarium" : "Apache";
 }
 
 for (const [page, name, section] of [
-  ["README.md", "reasons", reasonsSection(runs, "docs/")],
-  ["README.md", "table", readmeSection(runs)],
-  ["docs/index.md", "reasons", reasonsSection(runs, "")],
+  ["README.md", "reasons", reasonsSection(results)],
+  ["README.md", "table", readmeSection(results)],
 ] as const) {
   test(`${page} has the ${name} of the published results`, () => {
     assert.ok(read(page).includes(section), "run: npm run bench -- --from docs/bench/latest.json --write-docs");

@@ -1,8 +1,8 @@
 /** The tables of main results, the reasons to switch, and the projection to more cores. */
 import type { Results } from "./results.ts";
-import { columnNames, describeOrigin, originWithCaveats, rowsOfRuns } from "./runs.ts";
+import { columnNames, originWithCaveats } from "./run.ts";
 import { comparedRow, plainRow, type Row } from "./summary.ts";
-import { amount, markdownTable } from "./table.ts";
+import { markdownTable, ratioCell } from "./table.ts";
 
 /** The metrics of a table. A metric without a title here keeps its own. */
 type Headlines = readonly (readonly [key: string, title?: string])[];
@@ -99,58 +99,51 @@ const withUnit = (value: number, unit: string): string =>
   unit === "×" ? Math.round(value).toLocaleString("en-US") : `${threeDigits(value)}${SUFFIXES[unit] ?? ` ${unit}`}`;
 const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
-const findRow = (runs: readonly Results[], rowOf: (results: Results) => Row | undefined): Row | undefined =>
-  rowsOfRuns(runs, (results) => [rowOf(results) ?? []].flat()).at(-1);
-const ownRow = (runs: readonly Results[], key: string): Row | undefined =>
-  findRow(runs, (results) => plainRow(results, key));
-export const againstBaseline = (runs: readonly Results[], key: string): Row | undefined =>
-  findRow(runs, (results) => comparedRow(results, key, "baseline"));
+export const againstBaseline = (results: Results, key: string): Row | undefined =>
+  comparedRow(results, key, "baseline");
 
-const keysOf = (headlines: Headlines): string[] => headlines.map(([key]) => key);
+const HEADLINE_KEYS = HEADLINES.map(([key]) => key);
+
+/** Returns whether the main table of the performance page has the row. */
+export const isHeadline = ({ key, peer }: Row): boolean =>
+  HEADLINE_KEYS.includes(key) && (peer === undefined || peer.role === "baseline");
 
 /** Returns the cells of the medians. It leaves out the metrics that were not measured on Vivarium. */
-function cellsOf(runs: readonly Results[], headlines: Headlines): string[][] {
+function cellsOf(results: Results, headlines: Headlines): string[][] {
   return headlines.flatMap(([key, title]) => {
-    const row = againstBaseline(runs, key) ?? ownRow(runs, key);
+    const row = againstBaseline(results, key) ?? plainRow(results, key);
     if (row === undefined) return [];
-    const { candidate, peer, ratio, unit } = row;
-    const comparison =
-      peer === undefined || ratio === undefined
-        ? ["Not measured", ""]
-        : [withUnit(peer.spread.median, unit), `${amount(ratio.median)}×`];
+    const { candidate, peer, unit } = row;
+    const comparison = peer === undefined ? ["Not measured", ""] : [withUnit(peer.spread.median, unit), ratioCell(row)];
     return [[title ?? capitalized(row.title), withUnit(candidate.median, unit), ...comparison]];
   });
 }
 
 /** Formats the main results for the performance page, followed by their origin. */
-export function headlineSection(runs: readonly Results[]): string {
-  const { candidate, baseline } = columnNames(runs);
-  const table = markdownTable(["Workload", candidate, baseline, "Ratio"], cellsOf(runs, HEADLINES));
-  return `${table}\n\n${originWithCaveats(runs, keysOf(HEADLINES))}`;
+export function headlineSection(results: Results): string {
+  const { candidate, baseline } = columnNames(results);
+  const table = markdownTable(["Workload", candidate, baseline, "Ratio (range)"], cellsOf(results, HEADLINES));
+  return `${table}\n\n${originWithCaveats(results, HEADLINE_KEYS)}`;
 }
 
 /** Formats the README's table, followed by its conditions. */
-export function readmeSection(runs: readonly Results[]): string {
-  const { candidate, baseline } = columnNames(runs);
-  const table = markdownTable(["Three servers, unless noted", candidate, baseline], cellsOf(runs, README_HEADLINES));
+export function readmeSection(results: Results): string {
+  const { candidate, baseline } = columnNames(results);
+  const table = markdownTable(["Three servers, unless noted", candidate, baseline], cellsOf(results, README_HEADLINES));
   const conditions = [
-    `Measured on two shared cores, in ${describeOrigin(runs, keysOf(README_HEADLINES))};`,
+    `Measured in [one run](benchmarks/results.md#run) on one machine (${results.machine}).`,
     "[Performance](docs/reference/performance.md) has the conditions, the caveats, and more cases in which Apache ZooKeeper does better.",
   ];
   return `${table}\n\n${conditions.join("\n")}`;
 }
 
-/**
- * Formats the reasons to switch as a list. It leaves out a reason that was not measured on both servers.
- *
- * @param docsPrefix The path from the page to docs/, with a trailing slash unless it is empty.
- */
-export function reasonsSection(runs: readonly Results[], docsPrefix: string): string {
+/** Formats the README's reasons to switch as a list. It leaves out a reason that was not measured on both servers. */
+export function reasonsSection(results: Results): string {
   return REASONS.flatMap(({ key, title, page, claim }) => {
-    const row = againstBaseline(runs, key);
+    const row = againstBaseline(results, key);
     if (row?.peer === undefined) return [];
     const text = claim(withUnit(row.candidate.median, row.unit), withUnit(row.peer.spread.median, row.unit));
-    return [`- **[${title}.](${docsPrefix}${page})** ${text}`];
+    return [`- **[${title}.](docs/${page})** ${text}`];
   }).join("\n");
 }
 
@@ -158,23 +151,23 @@ export function reasonsSection(runs: readonly Results[], docsPrefix: string): st
 type Stage = readonly [cores: number, micros: number];
 
 /** Returns the cells for a server whose throughput is limited by the slowest of its stages. */
-function projection(title: string, stages: readonly Stage[], { run = "" }: Row): string[] {
+function projection(title: string, stages: readonly Stage[]): string[] {
   // The result is calculated from the values as they are shown, so that a reader gets the same result.
   const shown = stages.map(([cores, micros]) => [cores, Number(micros.toPrecision(3))] as const);
   const terms = shown.map(([cores, micros]) => `${cores} / ${micros} µs`).join(", ");
   const perSecond = Math.min(...shown.map(([cores, micros]) => (cores * 1e6) / micros));
-  return [title, stages.length > 1 ? `min(${terms})` : terms, withUnit(perSecond, "ops/s"), run];
+  return [title, stages.length > 1 ? `min(${terms})` : terms, withUnit(perSecond, "ops/s")];
 }
 
 /** Formats upper limits for reads on a larger machine, calculated from the measured CPU time per read. */
-export function projectionTable(runs: readonly Results[]): string {
+export function projectionTable(results: Results): string {
   const body: string[][] = [];
-  const cpu = againstBaseline(runs, "connections.500.reads.cpu");
+  const cpu = againstBaseline(results, "connections.500.reads.cpu");
   if (cpu?.peer !== undefined)
-    body.push(projection(columnNames(runs).baseline, [[PROJECTED_CORES, cpu.peer.spread.median]], cpu));
-  const main = ownRow(runs, "connections.500.reads.main");
-  if (main !== undefined) body.push(projection("Vivarium, default settings", [[1, main.candidate.median]], main));
-  const [ioCpu, ioMain] = [ownRow(runs, "io.plain.1.cpu"), ownRow(runs, "io.plain.1.main")];
+    body.push(projection(columnNames(results).baseline, [[PROJECTED_CORES, cpu.peer.spread.median]]));
+  const main = plainRow(results, "connections.500.reads.main");
+  if (main !== undefined) body.push(projection("Vivarium, default settings", [[1, main.candidate.median]]));
+  const [ioCpu, ioMain] = [plainRow(results, "io.plain.1.cpu"), plainRow(results, "io.plain.1.main")];
   if (ioCpu !== undefined && ioMain !== undefined) {
     const mainMicros = ioMain.candidate.median;
     for (const threads of [1, PROJECTED_CORES - 1]) {
@@ -182,10 +175,10 @@ export function projectionTable(runs: readonly Results[]): string {
         [1, mainMicros],
         [threads, ioCpu.candidate.median - mainMicros],
       ];
-      body.push(projection(`Vivarium, \`ioThreads=${threads}\``, stages, ioMain));
+      body.push(projection(`Vivarium, \`ioThreads=${threads}\``, stages));
     }
   }
   if (body.length === 0) return "The published results do not include the CPU time per read.";
   const head = ["Server", "Cores / measured CPU time per read", `Projected limit on ${PROJECTED_CORES} cores`];
-  return markdownTable([...head, ...(runs.length > 1 ? ["Run"] : [])], body);
+  return markdownTable(head, body);
 }

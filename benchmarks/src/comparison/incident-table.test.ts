@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClientResult } from "./client-outcome.ts";
 import { incidentMetrics, incidentTable } from "./incident-table.ts";
-import { type Results, ResultsCollector, resultsText } from "./results.ts";
-import { parseRuns, runsText } from "./runs.ts";
+import { parseResults, type Results, ResultsCollector, resultsText } from "./results.ts";
+import { joinParts } from "./run.ts";
 import { scales } from "./suite.ts";
 import type { Role } from "./target.ts";
 import { cellsOf } from "./testing/results.ts";
@@ -39,7 +39,7 @@ function runOf(incident: typeof HANG, roles: readonly Role[], rounds: readonly C
   return collector.results;
 }
 
-const rowsOf = (...runs: Results[]) => cellsOf(incidentTable(runs, [KILL, HANG]).split("\n\n")[1] ?? "");
+const rowsOf = (...parts: Results[]) => cellsOf(incidentTable(joinParts(parts), [KILL, HANG]).split("\n\n")[1] ?? "");
 
 const CASES: readonly [title: string, rounds: ClientResult[][], cells: string[]][] = [
   ["a group without clients has empty cells", [[idle()]], ["none", "0", "", "", "", ""]],
@@ -79,7 +79,7 @@ for (const [title, rounds, cells] of CASES) {
   });
 }
 
-test("the incidents of several runs are listed in their own order, with a row for each server", () => {
+test("the incidents are listed in their own order, with a row for each server", () => {
   const rows = rowsOf(runOf(HANG, ["candidate"], [[idle()]]), runOf(KILL, ["baseline", "candidate"], [[idle()]]));
   assert.deepEqual(
     rows.map((cells) => cells.slice(0, 2)),
@@ -91,9 +91,8 @@ test("the incidents of several runs are listed in their own order, with a row fo
   );
 });
 
-test("the file of a run has each client, and the published file does not", () => {
-  const results = runOf(HANG, ["candidate"], [[IDLE]]);
-  const clientsIn = (text: string) => parseRuns(text).map(({ clients }) => clients);
-  assert.deepEqual(clientsIn(resultsText(results)), [[{ suite: HANG.name, role: "candidate", round: 1, ...IDLE }]]);
-  assert.deepEqual(clientsIn(runsText([results])), [undefined]);
+test("the file of a run has each client, and what is read from it for publishing does not", () => {
+  const text = resultsText(runOf(HANG, ["candidate"], [[IDLE]]));
+  assert.deepEqual(JSON.parse(text).clients, [{ suite: HANG.name, role: "candidate", round: 1, ...IDLE }]);
+  assert.equal(parseResults(text).clients, undefined);
 });

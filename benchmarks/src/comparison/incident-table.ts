@@ -65,16 +65,14 @@ function groupCells(results: Results, role: Role, key: string): [counts: string,
   return [countsCell, longestMs === 0 ? "0" : pauses];
 }
 
-/** Formats one row for each incident and server that the runs have measured. Returns "" if there is none. */
-export function incidentTable(runs: readonly Results[], incidents: readonly IncidentInfo[]): string {
+/** Formats one row for each incident and server that the run has measured. Returns "" if there is none. */
+export function incidentTable(results: Results, incidents: readonly IncidentInfo[]): string {
   const body = incidents.flatMap(({ name, about }) =>
-    runs
-      .flatMap((results) =>
-        (["candidate", "baseline"] as const).flatMap((role) => {
-          const cells = GROUPS.flatMap(({ key }) => groupCells(results, role, `${name}.${key}`));
-          return cells.some((cell) => cell !== "") ? [[results.names[role] ?? role, ...cells]] : [];
-        }),
-      )
+    (["candidate", "baseline"] as const)
+      .flatMap((role) => {
+        const cells = GROUPS.flatMap(({ key }) => groupCells(results, role, `${name}.${key}`));
+        return cells.some((cell) => cell !== "") ? [[results.names[role] ?? role, ...cells]] : [];
+      })
       .map((cells, index) => [index === 0 ? about.charAt(0).toUpperCase() + about.slice(1) : "", ...cells]),
   );
   if (body.length === 0) return "";

@@ -1,13 +1,13 @@
 // The comparison with Apache ZooKeeper: benchmark suites, result tables and plots.
 
-export { headlineSection, projectionTable, readmeSection, reasonsSection } from "./headline.ts";
+export { headlineSection, isHeadline, projectionTable, readmeSection, reasonsSection } from "./headline.ts";
 export { incidentTable } from "./incident-table.ts";
 export { replaceBetweenMarks } from "./page.ts";
 export { comparePaired, pairedSetups } from "./paired.ts";
 export { drawCurves, drawPlot, plots } from "./plots.ts";
-export { type Results, ResultsCollector, resultsText } from "./results.ts";
+export { parseResults, type Results, ResultsCollector, resultsText } from "./results.ts";
+export { columnNames, commandOf, describeRun, joinParts, listCaveats, originWithCaveats } from "./run.ts";
 export { type Plan, runSuites } from "./run-suites.ts";
-export { columnNames, combineRuns, describeRuns, originWithCaveats, parseRuns, rowsOfRuns, runsText } from "./runs.ts";
 export { stallReader } from "./stall-reader.ts";
 export { type Suite, scales } from "./suite.ts";
 export { failoverSuites } from "./suites/failover.ts";

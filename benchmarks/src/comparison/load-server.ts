@@ -8,14 +8,12 @@ import {
   withSessions,
 } from "../../../packages/cli/src/load-generator/index.ts";
 import { hostsOf, network } from "./server-probes.ts";
+import { hasStoppedRising, JVM_SPAN_SECONDS, rateOfOneSecond, SPAN_SECONDS } from "./steady-rate.ts";
 import type { RunContext } from "./suite.ts";
 import { type Load, type LoadedServer, type LoadResult, runLoad } from "./zkload.ts";
 
 /** The CPU utilization above which the load generator may be the bottleneck. */
 const BUSY = 0.95;
-/** The periods that a warm-up compares. The JVM's is longer, because its throughput rises slowly and in steps. */
-const SPAN_SECONDS = 2;
-const JVM_SPAN_SECONDS = 6;
 
 function remarkIfSaturated(context: RunContext, activity: string, busy: number): void {
   if (busy > BUSY)
@@ -54,19 +52,10 @@ export function recordThroughputAndCpu(
 }
 
 /**
- * Returns whether the throughput has stopped rising: the mean of the last `span` rates is at most 5% above the mean of
- * the `span` rates before them.
- */
-export function hasStoppedRising(rates: readonly number[], span: number): boolean {
-  const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
-  return rates.length >= 2 * span && sum(rates.slice(-span)) <= 1.05 * sum(rates.slice(-2 * span, -span));
-}
-
-/**
  * Warms up the JIT compilers with loads of one second until the throughput stops rising. Adds a remark if it is still
  * rising after `scale.warmUpSeconds`.
  */
-export async function warmUpWith(context: RunContext, rateOfOneSecond: () => Promise<number>): Promise<void> {
+export async function warmUpWith(context: RunContext, measureOneSecond: () => Promise<number>): Promise<void> {
   const { warmUpSeconds } = context.scale;
   const span = context.target.isJvm === true ? JVM_SPAN_SECONDS : SPAN_SECONDS;
   const rates: number[] = [];
@@ -76,7 +65,7 @@ export async function warmUpWith(context: RunContext, rateOfOneSecond: () => Pro
         `${context.suite}: the warm-up ended after ${warmUpSeconds} s, before the throughput was stable`,
       );
     context.setStatus(`warming up, ${rates.length} s`);
-    rates.push(await rateOfOneSecond());
+    rates.push(await measureOneSecond());
   }
 }
 
@@ -103,4 +92,21 @@ export async function driveServer(
   );
   remarkIfSaturated(context, activity, result.generatorCpuUtilization);
   return result;
+}
+
+/** Warms up the server with Vivarium's load generator. See {@link warmUpWith}. */
+export function warmUpWithTraffic(
+  context: RunContext,
+  server: { readonly port: number },
+  { traffic, connections, window }: { traffic: Traffic; connections: number; window: number },
+): Promise<void> {
+  const oneSecond = { window, seconds: 1, warmUpSeconds: 0 };
+  return withSessions(network, hostsOf(server), { count: connections }, (sessions) =>
+    warmUpWith(context, async () => (await drive(sessions, traffic, oneSecond)).perSecond),
+  );
+}
+
+/** Warms up servers by repeating a step, such as opening and closing some sessions. See {@link warmUpWith}. */
+export function warmUpByRepeating(context: RunContext, step: () => Promise<unknown>): Promise<void> {
+  return warmUpWith(context, () => rateOfOneSecond(step));
 }

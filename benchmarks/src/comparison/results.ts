@@ -47,7 +47,7 @@ export interface Results {
   readonly lines: TargetSeries[];
   /** Caveats to show with the results, without duplicates. */
   readonly remarks: Remark[];
-  /** Each client of each incident. Only the file of a single run has them, and they are not published. */
+  /** Each client of each incident. They are neither joined nor published. */
   clients?: (Origin & ClientResult)[];
 }
 
@@ -105,4 +105,15 @@ export function resultsText(results: Results): string {
     ([name, items]) => ` "${name}": [\n${items.map((item) => `    ${JSON.stringify(item)}`).join(",\n")}\n ]`,
   );
   return `${[head, ...lists].join(",\n")}\n}\n`;
+}
+
+/**
+ * Parses the output of `resultsText`, without the results of single clients.
+ *
+ * @throws Error if the text has another format.
+ */
+export function parseResults(text: string): Results {
+  const { clients: _, ...results } = { ...JSON.parse(text) } as Results;
+  if (!Array.isArray(results.measurements)) throw new Error("expected the raw results of `npm run bench`");
+  return results;
 }

@@ -17,8 +17,6 @@ export interface Row {
   readonly peer?: { readonly role?: Role; readonly name?: string; readonly spread: SummaryStats };
   /** The candidate's median divided by the reference's median, and the range of that ratio over the rounds. */
   readonly ratio?: SummaryStats;
-  /** The letter of the run that measured the row, if the table combines several runs. */
-  readonly run?: string;
 }
 
 /**

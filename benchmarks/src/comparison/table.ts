@@ -2,7 +2,7 @@ import type { SummaryStats } from "./spread.ts";
 import type { Row } from "./summary.ts";
 
 /** Formats a value with fewer decimals the larger it is. */
-export const amount = (value: number) => {
+const amount = (value: number) => {
   if (value !== 0 && value < 0.095) return value.toFixed(3);
   return value < 9.995 ? value.toFixed(2) : Math.round(value).toLocaleString("en-US");
 };
@@ -18,7 +18,8 @@ function peerCell({ peer }: Row): string {
 }
 
 /** The cell is empty if the reference value was 0 in any round, which is usual for a count of failures. */
-const ratioCell = ({ ratio, peer }: Row) => (ratio === undefined || peer?.spread.min === 0 ? "" : cell(ratio, "×"));
+export const ratioCell = ({ ratio, peer }: Row): string =>
+  ratio === undefined || peer?.spread.min === 0 ? "" : cell(ratio, "×");
 
 /** Formats cells as a Markdown table with aligned columns. */
 export function markdownTable(head: readonly string[], body: readonly (readonly string[])[]): string {
@@ -28,17 +29,9 @@ export function markdownTable(head: readonly string[], body: readonly (readonly 
   return [line(head), line(widths.map((width) => "-".repeat(width))), ...body.map(line)].join("\n");
 }
 
-/** Formats rows as a table. Rows from several runs add the column "run". */
+/** Formats rows as a table. */
 export function table(rows: readonly Row[], names: { candidate: string; baseline: string }): string {
   const head = ["median (min–max)", "unit", names.candidate, names.baseline, "ratio"];
-  if (rows.some(({ run }) => run !== undefined)) head.push("run");
-  const body = rows.map((row) => [
-    row.title,
-    row.unit,
-    cell(row.candidate),
-    peerCell(row),
-    ratioCell(row),
-    row.run ?? "",
-  ]);
+  const body = rows.map((row) => [row.title, row.unit, cell(row.candidate), peerCell(row), ratioCell(row)]);
   return markdownTable(head, body);
 }

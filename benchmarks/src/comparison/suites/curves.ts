@@ -8,7 +8,7 @@ import {
   TIMELINE_MS,
   withSessions,
 } from "../../../../packages/cli/src/load-generator/index.ts";
-import { driveServer } from "../load-server.ts";
+import { driveServer, warmUpWithTraffic } from "../load-server.ts";
 import { hostsOf, network } from "../server-probes.ts";
 import { oneRound, type RunContext, type Suite } from "../suite.ts";
 import type { RunningServer } from "../target.ts";
@@ -52,7 +52,7 @@ async function windows(context: RunContext, server: RunningServer, paths: readon
   ] as const) {
     const traffic = readsAndWrites(paths, { readPercent, sizeBytes: SIZE_BYTES });
     const load = { traffic, connections: CONNECTIONS, seconds: scale.seconds / 2 };
-    await driveServer(context, "warming up", server, { ...load, window: WINDOW });
+    await warmUpWithTraffic(context, server, { ...load, window: WINDOW });
     const points: [number, number][] = [];
     for (const window of WINDOWS) {
       const { perSecond, all } = await driveServer(context, `${name}, window ${window}`, server, { ...load, window });

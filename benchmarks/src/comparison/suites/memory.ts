@@ -7,11 +7,11 @@ import {
   readsAndWritesAmong,
   seconds,
 } from "../../../../packages/cli/src/load-generator/index.ts";
-import { driveServer, loadServers } from "../load-server.ts";
+import { driveServer, loadServers, warmUp, warmUpWithTraffic } from "../load-server.ts";
 import { hostsOf, network, peakMegabytes, residentMegabytes, settle, untilServing } from "../server-probes.ts";
 import { halfTheRounds, type RunContext, type Suite } from "../suite.ts";
 import type { RunningServer } from "../target.ts";
-import { recordStall } from "../with-server.ts";
+import { recordStall, withServer } from "../with-server.ts";
 
 const ZNODE_BYTES = 100;
 const ZNODES_PER_GROUP = 1000;
@@ -42,14 +42,16 @@ export const memory: Suite = {
   async run(context) {
     const { target, record, scale } = context;
     const znodes = scale.znodes.toLocaleString("en-US");
+    // A server of its own, so that both targets fill the tree without a warm-up.
+    if (target.role === "candidate")
+      await withServer(context, (small) => measureHotSet(context, small, "small", "1,000 znodes"));
     let server = await target.start();
     try {
       await untilServing(server.port);
       await server.longestStall();
-      if (target.role === "candidate") await measureHotSet(context, server, "small", "1,000 znodes");
       context.setStatus("filling");
       const rate = await fill(context, server);
-      record(opsPerSecond("fill", "creating 100 B znodes over one connection", rate));
+      record(opsPerSecond("fill", "creating 100 B znodes over one connection, without a warm-up", rate));
       await settle();
       record(megabytes("memory.peak", `memory with ${znodes} znodes of 100 B, at peak`, peakMegabytes(server.pid)));
       await recordStall(context, [server]);
@@ -106,7 +108,7 @@ async function fill({ scale, draw, setStatus }: RunContext, { port, pid }: Runni
 async function measureHotSet(context: RunContext, server: RunningServer, key: string, size: string): Promise<void> {
   const load = (activity: string, readPercent: number) =>
     loadServers(context, `${activity} with ${size}`, [server], { ...LOAD, readPercent });
-  await load("warming up", 50);
+  await warmUp(context, [server], { ...LOAD, readPercent: 50 });
   context.record(opsPerSecond(`grown.${key}.reads`, `reads of 100 B with ${size}`, (await load("reads", 100)).ops_s));
   context.record(opsPerSecond(`grown.${key}.writes`, `writes of 100 B with ${size}`, (await load("writes", 0)).ops_s));
 }
@@ -121,6 +123,7 @@ async function measureScatteredReads(context: RunContext, server: RunningServer,
     const title = `reads among ${key === "small" ? "1,000" : size.split(" ")[0]} of ${size}`;
     const traffic = readsAndWritesAmong(count, filledPath, { readPercent: 100, sizeBytes: ZNODE_BYTES });
     const { connections, window } = LOAD;
+    await warmUpWithTraffic(context, server, { traffic, connections, window });
     const { perSecond } = await driveServer(context, title, server, {
       traffic,
       connections,

@@ -1,9 +1,10 @@
 import { openSessions, opsPerSecond, withSessions } from "../../../../packages/cli/src/load-generator/index.ts";
+import { warmUpByRepeating } from "../load-server.ts";
 import { hostsOf, network } from "../server-probes.ts";
 import { halfTheRounds, type Suite } from "../suite.ts";
 
-/** Number of warm-up sessions. */
-const WARM_UP = 1000;
+/** Number of sessions in each step of the warm-up. */
+const WARM_UP = 200;
 
 /** Measures how fast an ensemble opens thousands of sessions at once, both global (replicated) and local. */
 export const opening: Suite = {
@@ -17,7 +18,7 @@ export const opening: Suite = {
       await using ensemble = await context.target.startEnsemble({ localSessionsEnabled: kind === "local" });
       const { servers } = ensemble;
       const hosts = hostsOf(...servers);
-      await withSessions(network, hosts, { count: WARM_UP }, async () => {});
+      await warmUpByRepeating(context, () => withSessions(network, hosts, { count: WARM_UP }, async () => {}));
       const { sessions: count } = context.scale;
       context.setStatus(`opening ${count} ${kind} sessions`);
       const startMs = performance.now();

@@ -8,6 +8,7 @@ import {
   withSessions,
 } from "../../../../packages/cli/src/load-generator/index.ts";
 import { withDelayingProxy } from "../delaying-proxy.ts";
+import { warmUp } from "../load-server.ts";
 import { hostsOf, network, untilServing } from "../server-probes.ts";
 import { halfTheRounds, type Suite } from "../suite.ts";
 import type { RecipeTask } from "../target.ts";
@@ -63,7 +64,8 @@ export const recipes: Suite = {
   about: "recipes compared with Curator on the same server: locks, queue, counter, cache; also at a 20 ms round trip",
   roles: ["candidate", "baseline"],
   rounds: halfTheRounds,
-  async run({ target, sharedServer, scale, record, setStatus }) {
+  async run(context) {
+    const { target, sharedServer, scale, record, setStatus } = context;
     await using server = await sharedServer.start();
     const withCuratorPrefix = (title: string) => `compared with Curator: ${title}`;
     const run = (task: RecipeTask, { port }: { port: number } = server): Promise<Readonly<Record<string, number>>> => {
@@ -75,6 +77,7 @@ export const recipes: Suite = {
       );
     };
     await untilServing(server.port);
+    await warmUp(context, [server], { connections: CONCURRENCY, window: 1, sizeBytes: 100, readPercent: 50 });
     for (const [task, title] of [...throughputBenchmarks, ...backlogBenchmarks]) {
       record(opsPerSecond(`recipes.${task}`, withCuratorPrefix(title), (await run(task))["perSecond"] ?? Number.NaN));
     }

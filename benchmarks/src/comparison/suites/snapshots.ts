@@ -1,5 +1,5 @@
 import { microseconds, opsPerSecond } from "../../../../packages/cli/src/load-generator/index.ts";
-import { loadServers } from "../load-server.ts";
+import { loadServers, warmUp } from "../load-server.ts";
 import { halfTheRounds, type Suite } from "../suite.ts";
 import { withServer } from "../with-server.ts";
 
@@ -12,6 +12,8 @@ export const snapshots: Suite = {
   run: (context) =>
     withServer(context, async (server) => {
       const load = { connections: 20, window: 100, sizeBytes: 100, readPercent: 0, creates: true };
+      // A warm-up with creates would add a different number of znodes to each server.
+      await warmUp(context, [server], { ...load, creates: false });
       const creates = await loadServers(context, "creates", [server], {
         ...load,
         seconds: context.scale.createSeconds,

@@ -4,14 +4,8 @@ import { dirname, join } from "node:path";
 import { createSecureContext } from "node:tls";
 import { type Network, NodeTlsNetwork } from "@vivarium/core/runtime";
 import { freePort } from "@vivarium/test-support/processes";
-import {
-  closeSessions,
-  kilobytes,
-  openSessions,
-  opsPerSecond,
-  withSessions,
-} from "../../../../packages/cli/src/load-generator/index.ts";
-import { loadServers, recordThroughputAndCpu, warmUp } from "../load-server.ts";
+import { kilobytes, opsPerSecond, withSessions } from "../../../../packages/cli/src/load-generator/index.ts";
+import { loadServers, recordThroughputAndCpu, warmUp, warmUpByRepeating } from "../load-server.ts";
 import { HOST, hostsOf, network, residentMegabytes, settle } from "../server-probes.ts";
 import { allRounds, halfTheRounds, type RunContext, type Suite } from "../suite.ts";
 import type { RunningServer, Settings } from "../target.ts";
@@ -21,7 +15,7 @@ import { buildZkload, type Load } from "../zkload.ts";
 import { leaderFirst, ONE_WRITE, WITHOUT_PROBE } from "./sequential.ts";
 
 const CONNECTIONS = 2000;
-/** Number of warm-up connections. */
+/** Number of connections in each step of the warm-up. */
 const WARM_UP = 200;
 
 export const pem = (name: string) =>
@@ -156,19 +150,26 @@ async function withSecureEnsemble(context: RunContext, work: (servers: SecureSer
   await work(members);
 }
 
-async function connections({ record, setStatus }: RunContext, server: SecureServer): Promise<void> {
+/** Measures the memory before the full warm-up, whose garbage would grow the heap. */
+async function connections(context: RunContext, server: SecureServer): Promise<void> {
+  const { record, setStatus } = context;
   const [secure, hosts] = [secureNetwork(), hostsOf(server)];
   const name = `${CONNECTIONS.toLocaleString("en-US")} connections`;
-  setStatus(`opening ${name}`);
-  await withSessions(secure, hosts, { count: WARM_UP }, async () => {});
+  const warmUpStep = () => withSessions(secure, hosts, { count: WARM_UP }, async () => {});
+  setStatus(`measuring the memory of ${name}`);
+  await warmUpStep();
   const before = residentMegabytes(server.pid);
+  await withSessions(secure, hosts, { count: CONNECTIONS }, async () => {
+    await settle();
+    const kilobytesPerConnection = ((residentMegabytes(server.pid) - before) * 1024) / CONNECTIONS;
+    record(kilobytes("tls.memory", `TLS: memory of each of ${name}`, kilobytesPerConnection));
+  });
+  await warmUpByRepeating(context, warmUpStep);
+  setStatus(`opening ${name}`);
   const startMs = performance.now();
-  const sessions = await openSessions(secure, hosts, CONNECTIONS);
-  record(opsPerSecond("tls.opened", `TLS: opening ${name}`, (CONNECTIONS * 1000) / (performance.now() - startMs)));
-  await settle();
-  const kilobytesPerConnection = ((residentMegabytes(server.pid) - before) * 1024) / CONNECTIONS;
-  record(kilobytes("tls.memory", `TLS: memory of each of ${name}`, kilobytesPerConnection));
-  await closeSessions(sessions);
+  await withSessions(secure, hosts, { count: CONNECTIONS }, async () => {
+    record(opsPerSecond("tls.opened", `TLS: opening ${name}`, (CONNECTIONS * 1000) / (performance.now() - startMs)));
+  });
 }
 
 /**

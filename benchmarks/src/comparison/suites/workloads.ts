@@ -16,6 +16,7 @@ import {
   type Workload,
   workloads,
 } from "../../../../packages/cli/src/load-generator/index.ts";
+import { warmUp } from "../load-server.ts";
 import { HOST, hostsOf, network, viewOf } from "../server-probes.ts";
 import { allRounds, halfTheRounds, oneRound, type RunContext, type Suite } from "../suite.ts";
 import { withServer } from "../with-server.ts";
@@ -23,6 +24,8 @@ import { secureNetwork, withSecureServer } from "./tls.ts";
 
 /** Workloads that other suites measure with zkload. */
 const measuredByZkload = ["reads", "writes", "mixed", "sequential"];
+
+const LOAD = { connections: 50, window: 20, sizeBytes: 1024, readPercent: 67 };
 
 /** The number of rounds of the main workloads. The others run once. */
 const roundsByWorkload: Record<string, Suite["rounds"]> = {
@@ -44,15 +47,7 @@ function runWorkload(
     ...servers,
     root: "/bench",
     workloads: [workload],
-    settings: {
-      connections: 50,
-      window: 20,
-      sizeBytes: 1024,
-      readPercent: 67,
-      seconds: seconds / 2,
-      sessions,
-      children,
-    },
+    settings: { ...LOAD, seconds: seconds / 2, sessions, children },
     signal: new AbortController().signal,
     onProgress: (_, status) => context.setStatus(status),
     onWarning: context.remark,
@@ -66,8 +61,10 @@ const suiteFor = (workload: Workload): Suite => ({
   rounds: roundsByWorkload[workload.name] ?? oneRound,
   run: (context) =>
     withServer(context, async ({ port, pid }) => {
+      // The memory per session needs a heap that no load has grown. The suite "opening" has the rate after a warm-up.
+      if (workload.name !== "sessions") await warmUp(context, [{ port, pid }], LOAD);
       const results = await runWorkload(context, workload, { network, hosts: hostsOf({ port }), process: viewOf(pid) });
-      for (const result of results) context.record(result);
+      for (const result of results) if (result.key !== "sessions.open") context.record(result);
     }),
 });
 
@@ -79,6 +76,7 @@ const ensembleStorm: Suite = {
   async run(context) {
     await using ensemble = await context.target.startEnsemble();
     const { servers } = ensemble;
+    await warmUp(context, servers, LOAD);
     for (const result of await runWorkload(context, storm, { network, hosts: hostsOf(...servers) }))
       context.record({ ...result, key: `ensemble.${result.key}`, title: `three servers: ${result.title}` });
   },
@@ -92,7 +90,8 @@ const secureStorm: Suite = {
   run: (context) =>
     withSecureServer(
       context,
-      async (_, secure, { port }) => {
+      async (_, secure, { port, pid }) => {
+        await warmUp(context, [{ port, pid }], LOAD);
         const servers = { network: secureNetwork(), hosts: hostsOf(secure), probeAddress: { host: HOST, port } };
         for (const result of await runWorkload(context, storm, servers))
           context.record({ ...result, key: `tls.${result.key}`, title: `TLS: ${result.title}` });

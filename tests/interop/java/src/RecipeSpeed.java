@@ -31,7 +31,10 @@ import org.apache.curator.retry.RetryOneTime;
  * `RecipeSpeed HOST:PORT TASK SECONDS WAITERS BATCH BACKLOG` prints the results as JSON.
  */
 public final class RecipeSpeed {
+    /** The warm-up of the shared counter, whose rate depends on round trips only. */
     private static final double WARM_UP_SECONDS = 3;
+    private static final long MAX_WARM_UP_NANOS = 40_000_000_000L;
+    private static final int SPAN_SECONDS = 6;
     private static final int COUNTING_CLIENTS = 3;
     private static final long DAY_MS = 86_400_000;
 
@@ -93,6 +96,19 @@ public final class RecipeSpeed {
         if (atOnce == 1) return increment;
         ExecutorService threads = Executors.newFixedThreadPool(atOnce);
         return () -> threads.invokeAll(Collections.nCopies(atOnce, increment));
+    }
+
+    /** Runs steps until their rate stops rising, by the rule of benchmarks/src/comparison/steady-rate.ts. */
+    private static void warmUp(int operations, Callable<?> step) throws Exception {
+        long end = System.nanoTime() + MAX_WARM_UP_NANOS;
+        List<Double> rates = new ArrayList<>();
+        while (System.nanoTime() < end) {
+            rates.addFirst(perSecond(1, operations, step));
+            if (rates.size() < 2 * SPAN_SECONDS) continue;
+            double last = rates.stream().limit(SPAN_SECONDS).reduce(0.0, Double::sum);
+            double before = rates.stream().skip(SPAN_SECONDS).limit(SPAN_SECONDS).reduce(0.0, Double::sum);
+            if (last <= 1.05 * before) return;
+        }
     }
 
     /** Lets several clients increment one counter without a pause, and returns the rate of the slowest. */
@@ -251,7 +267,7 @@ public final class RecipeSpeed {
                 case "count" -> speed.count(1);
                 default -> speed.count(speed.crowd);
             };
-            perSecond(WARM_UP_SECONDS, operations, step);
+            warmUp(operations, step);
             System.out.println("{\"perSecond\":" + perSecond(Double.parseDouble(args[2]), operations, step) + "}");
         }
         System.exit(0);

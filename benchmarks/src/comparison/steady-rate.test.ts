@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hasStoppedRising } from "./load-server.ts";
+import { hasStoppedRising } from "./steady-rate.ts";
 
 for (const [title, rates, expected] of [
   ["continues until two periods can be compared", [100, 100, 100], false],
