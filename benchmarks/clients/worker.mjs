@@ -69,6 +69,8 @@ new PerformanceObserver((list) => {
 async function measureAllocation(run, op) {
   const count = 500;
   for (let attempt = 0; attempt < 20; attempt++) {
+    // V8 frees the buffers of a collection in the background, and finishes that before the next one.
+    globalThis.gc();
     globalThis.gc();
     await new Promise((resolve) => setTimeout(resolve, 20));
     const before = process.memoryUsage();
