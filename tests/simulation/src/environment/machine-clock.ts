@@ -12,6 +12,7 @@ export class MachineClock implements Clock {
   readonly #loop: EventLoop;
   readonly rate: number;
   #wallOffsetMs = WALL_START_MS;
+  #hasWallJumped = false;
   #fault: { clockReads: number; readonly onThrow: () => void; readonly process: Process } | null = null;
   /** A lower bound for the clock, so that rounding never makes a timer appear to fire early. */
   #minReadingMs = 0;
@@ -61,6 +62,11 @@ export class MachineClock implements Clock {
 
   jumpWall(byMs: number): void {
     this.#wallOffsetMs += byMs;
+    this.#hasWallJumped = true;
+  }
+
+  get hasWallJumped(): boolean {
+    return this.#hasWallJumped;
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {

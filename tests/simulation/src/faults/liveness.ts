@@ -58,6 +58,11 @@ const SYNC_LIMITS = 4;
  * election and the interval between its notifications.
  */
 const FIXED_WAITS_MS = 5000;
+/**
+ * After a jump of its wall clock, a starting server may take its own log for another program's. It then watches the log
+ * for up to this long.
+ */
+const LOG_WATCH_MS = 10_000;
 /** How long the phase waits for the packet that a fault is aimed at. */
 const AIM_MS = 1000;
 const WRITES = 3;
@@ -80,6 +85,7 @@ export async function checkLiveness(options: LivenessOptions): Promise<void> {
     return inject(server, options);
   });
   const healthy = servers.filter((server) => !minority.has(server));
+  await time.advance(LOG_WATCH_MS, () => healthy.every(({ isUp, machine }) => isUp || !machine.clock.hasWallJumped));
   const probe = new ProbeClient(sim, 3, healthy);
   probe.write(WRITES);
   const limitMs = SYNC_LIMITS * swarm.syncLimit * swarm.tickTimeMs + FIXED_WAITS_MS + slowestMs;
