@@ -2,7 +2,7 @@ import type { LogThrottle } from "@vivarium/core/runtime";
 import { type DataTree, ZNODE_BYTES } from "../tree/index.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
 import type { MemoryGauge } from "./memory-gauge.ts";
-import { type MemorySettings, splitMemory, unusedByTree } from "./memory-split.ts";
+import { type MemorySettings, RUNTIME_BYTES, splitMemory, unusedByTree } from "./memory-split.ts";
 
 export interface MemoryLimitOptions {
   gauge: MemoryGauge;
@@ -112,6 +112,22 @@ export function writeLimitBytesOf(server: {
 }): number {
   const { memory: gauge, tree, config: settings, listener } = server;
   return Math.min(residentLimitBytes({ gauge, tree, settings, budget: listener.memoryBudget }), gauge.totalBytes);
+}
+
+/** Whether a second tree may grow further, when both take `treeBytes` together. See docs/internals/memory.md#slack. */
+export function hasMemoryForTrees(
+  treeBytes: number,
+  { gauge, settings, budget }: Pick<MemoryLimitOptions, "gauge" | "settings" | "budget">,
+): boolean {
+  if (gauge.addressSpaceLeftBytes() < SPARE_ADDRESS_BYTES) return false;
+  const { processBytes, dataBytes, bufferBytes } = splitMemory(settings, gauge.totalBytes);
+  if (!Number.isFinite(processBytes)) return true;
+  const limitBytes = Math.min(processBytes, gauge.totalBytes);
+  const usableBytes = dataBytes + (Number.isFinite(bufferBytes) ? bufferBytes : 0);
+  // The resident size includes what the allocator has kept from an earlier upload. Trees that need no slack reuse it.
+  const needsSlack = RUNTIME_BYTES + treeBytes + budget.usedBytes > usableBytes;
+  const spareBytes = needsSlack ? Math.max(0, limitBytes - usableBytes) / 4 : 0;
+  return gauge.residentBytes() <= limitBytes - spareBytes;
 }
 
 function megabytes(bytes: number): number {

@@ -20,6 +20,11 @@ export class SnapshotLoader implements SnapshotSink {
     this.#tree.lastProcessedZxid = zxid;
   }
 
+  /** The memory that the tree takes so far. */
+  get memoryBytes(): number {
+    return this.#tree.memoryBytes;
+  }
+
   expect(nodeCount: number): void {
     this.#tree.expect(nodeCount);
   }
